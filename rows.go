@@ -31,11 +31,16 @@ const (
 	EventReset       = store.EventReset       // drop all rows; a list of the present ones follows
 	EventRow         = store.EventRow         // the state of a row
 	EventDeleted     = store.EventDeleted     // a row was deleted or has expired
+	EventListed      = store.EventListed      // the list after a reset is complete; needs WithProgress
+	EventProgress    = store.EventProgress    // the cursor has advanced; needs WithProgress
 	EventCurrent     = store.EventCurrent     // the watch has caught up
 	EventUnavailable = store.EventUnavailable // no owner has answered, and the watch tries again
 )
 
 var _ RowStore = (*Node)(nil)
+
+// WithProgress makes a watch mark the end of its list, and each new cursor. See [store.WithProgress].
+func WithProgress() Option { return store.WithProgress() }
 
 // WaitWhile makes Get wait while the key has the values of an earlier result. See [store.WaitWhile].
 func WaitWhile(last *GetResult, most time.Duration) Option { return store.WaitWhile(last, most) }
@@ -98,11 +103,13 @@ func (s rowSource) NextEvents(ctx context.Context, prefix, cursor string, wait b
 		return nil, "", r.errorOf(ctx, core.Result{}, err)
 	}
 	defer waiter.Close()
-	b, result, err := waiter.Next(ctx, r.limits, rules.WatchQuery{Collection: *r.collection, Prefix: []byte(prefix), Cursor: cursor, Wait: wait})
+	b, result, err := waiter.Next(ctx, r.limits, rules.WatchQuery{
+		Collection: *r.collection, Prefix: []byte(prefix), Cursor: cursor, Wait: wait, R: r.Options.R, Quorum: r.Options.Quorum,
+	})
 	if b == nil {
 		return nil, "", r.errorOf(ctx, result, err)
 	}
-	return wrap.Events(b.Reset, entriesOfRows(b.Rows), b.Current, b.Owners), b.Cursor, nil
+	return wrap.Events(b.WatchState, entriesOfRows(b.Rows)), b.Cursor, nil
 }
 
 func entriesOfRows(rows []rules.Row) []Entry {

@@ -36,6 +36,7 @@ type Client struct {
 	requests   sync.Pool     // of *request
 	budget     budget
 	waitBudget budget // of watches and reads that wait
+	detours    detours
 
 	ctx     context.Context // of all goroutines; ends with Close
 	cancel  context.CancelFunc

@@ -96,6 +96,8 @@ type request struct {
 	condition   *dynamov1.Condition // of the write of a guarded key
 	once        bool                // the write must not be executed twice: it adds to a number, or is for a guarded key
 	hedged      bool                // the write of a guarded key goes to the next node after hedgeAfter
+	via         *node               // gets the first attempt, unless it is nil
+	onlyVia     bool                // no other node gets one
 	deadline    time.Time
 	trace       string // W3C traceparent; empty if there is none
 

@@ -28,6 +28,12 @@ const (
 // pick returns the node that gets the next attempt of the request, or nil if all have been tried. For a guarded request,
 // avoided nodes come even after dead ones, because the topology may be from a node that is cut off from all others.
 func (c *Client) pick(r *request) *node {
+	if r.via != nil && !slices.Contains(r.tried, r.via) {
+		return r.via
+	}
+	if r.onlyVia {
+		return nil
+	}
 	if r.op.isGuarded() {
 		r.choosy = true
 		n := c.pickUsable(r)

@@ -37,11 +37,16 @@ const (
 	EventReset       = store.EventReset       // drop all rows; a list of the present ones follows
 	EventRow         = store.EventRow         // the state of a row
 	EventDeleted     = store.EventDeleted     // a row was deleted or has expired
+	EventListed      = store.EventListed      // the list after a reset is complete; needs WithProgress
+	EventProgress    = store.EventProgress    // the cursor has advanced; needs WithProgress
 	EventCurrent     = store.EventCurrent     // the watch has caught up
 	EventUnavailable = store.EventUnavailable // no owner has answered, and the watch tries again
 )
 
 var _ RowStore = (*Client)(nil)
+
+// WithProgress makes a watch mark the end of its list, and each new cursor. See [store.WithProgress].
+func WithProgress() Option { return store.WithProgress() }
 
 // WaitWhile makes Get wait while the key has the values of an earlier result. See [store.WaitWhile].
 func WaitWhile(last *GetResult, most time.Duration) Option { return store.WaitWhile(last, most) }
@@ -81,9 +86,13 @@ func (s rowSource) NextEvents(ctx context.Context, prefix, cursor string, wait b
 	r := s.newRequest(opWatch, "", nil, options)
 	defer s.recycle(r)
 	r.rows = &dynamov1.Request{Op: &dynamov1.Request_Watch{Watch: &dynamov1.WatchRequest{
-		Collection: []byte(*r.Collection), Prefix: []byte(prefix), Cursor: []byte(cursor), Wait: wait,
+		Collection: []byte(*r.Collection), Prefix: []byte(prefix), Cursor: []byte(cursor), Wait: wait, R: r.R, Quorum: r.quorum(),
 	}}}
+	r.via = s.detours.nodeFor(*r.Collection)
 	reply, err := s.do(ctx, r)
+	if reply.GetWatch().GetCutOff() || reply.GetFailure().GetReason() == dynamov1.Reason_REASON_QUORUM {
+		s.seekDetour(r)
+	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -92,7 +101,10 @@ func (s rowSource) NextEvents(ctx context.Context, prefix, cursor string, wait b
 	if err != nil {
 		return nil, "", err
 	}
-	return wrap.Events(m.GetAnew(), rows, m.GetCurrent(), int(m.GetOwners())), string(m.GetCursor()), nil
+	state := contract.WatchState{
+		Reset: m.GetAnew(), Listed: m.GetListed(), Progress: m.GetProgress(), Current: m.GetCurrent(), Owners: int(m.GetOwners()), CutOff: m.GetCutOff(),
+	}
+	return wrap.Events(state, rows), string(m.GetCursor()), nil
 }
 
 func entriesOfRows(r *request, rows []*dynamov1.Row) (out []Entry, err error) {

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
@@ -117,7 +118,8 @@ type Range struct {
 // write has acknowledged before.
 //
 // The nodes send the rows in pages, and the timeout applies to each page. After an error the sequence ends. [WithCursor]
-// continues a range that has ended early or at its limit. [Latest], WithR and the kinds of quorum but EachQuorum are allowed too.
+// continues a range that has ended early or at its limit, behind the last row that it has yielded. The cursor is empty if no row
+// is left. [Latest], WithR and the kinds of quorum but EachQuorum are allowed too.
 //
 //	for row, err := range inbox.Range(ctx, store.Range{Reverse: true, Limit: 20}) {
 //		if err != nil {
@@ -135,10 +137,15 @@ func (c *Collection) Range(ctx context.Context, r Range, options ...Option) iter
 				yield(Entry{}, err)
 				return
 			}
-			for _, row := range rows {
-				if !yield(row, nil) {
-					return
+			for i, row := range rows {
+				if yield(row, nil) {
+					continue
 				}
+				if i < len(rows)-1 {
+					next = contract.EncodeCursor([]byte(row.Key), contract.RangeScope(opaque.Open(c).Name, r.Reverse))
+				}
+				*cursor = next
+				return
 			}
 			if r.Limit > 0 {
 				left.Limit -= len(rows)
@@ -148,12 +155,18 @@ func (c *Collection) Range(ctx context.Context, r Range, options ...Option) iter
 	}
 }
 
+// applied returns what some options set.
+func applied(all []Option) *options {
+	o := new(options)
+	for _, option := range all {
+		option(o)
+	}
+	return o
+}
+
 // cursorOf returns the cursor of WithCursor, or a new one.
 func cursorOf(all []Option) *string {
-	var o options
-	for _, option := range all {
-		option(&o)
-	}
+	o := applied(all)
 	if o.Cursor == nil {
 		return new(string)
 	}

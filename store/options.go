@@ -130,6 +130,8 @@ func ReportQuorum(to *QuorumMet) Option { return func(o *options) { o.Report = t
 
 // WithCursor makes Keys begin at *cursor, and keeps *cursor where the list is. Another list of the same prefix continues
 // there, and repeats up to a page of keys. An empty cursor means the beginning, and also the end.
+//
+// [Collection.Range] and [Collection.Watch] take it too.
 func WithCursor(cursor *string) Option { return func(o *options) { o.Cursor = cursor } }
 
 // WithIdempotencyKey names a write, so that nodes can recognize a retry of it. Use a new idempotency key for each write,

@@ -21,6 +21,10 @@ const (
 	EventRow EventKind = "row"
 	// EventDeleted: the row with Row.Key was deleted or has expired. You may never have had it.
 	EventDeleted EventKind = "deleted"
+	// EventListed: the list that began with EventReset is complete. It needs [WithProgress].
+	EventListed EventKind = "listed"
+	// EventProgress: the cursor has advanced, and further changes follow. It needs [WithProgress].
+	EventProgress EventKind = "progress"
 	// EventCurrent: you have all that the followed owner has. It is repeated every 5 seconds.
 	EventCurrent EventKind = "current"
 	// EventUnavailable: no owner has answered, and the watch tries again.
@@ -31,9 +35,14 @@ const (
 type Event struct {
 	Kind   EventKind
 	Row    Entry // of EventRow and EventDeleted; its key is the sort key
-	Owners int   // of EventCurrent: how many owners the followed one reaches, with itself
+	Owners int   // of EventListed, EventProgress and EventCurrent: how many owners the followed one reaches, with itself
 	Err    error // of EventUnavailable
+	CutOff bool  // with Owners: these are no majority, so you may lack acknowledged writes
 }
+
+// WithProgress makes a watch yield [EventListed] and [EventProgress]. They also come if rows change faster than you read them,
+// unlike [EventCurrent].
+func WithProgress() Option { return func(o *options) { o.Progress = true } }
 
 // Watch yields the rows whose sort keys begin with prefix, and then each of them that changes, is deleted or expires. That
 // includes rows that arrive late, after a network partition. It yields states and not writes: a row may be repeated, and may
@@ -43,8 +52,11 @@ type Event struct {
 // Watch goes on after failures, at any node. Where it cannot continue it yields [EventReset], with which it also begins. It
 // ends without an error when ctx does, and with one if it is refused, the client is closed, or the node stops.
 //
-// [WithCursor] continues an earlier watch with the same prefix. Watch sets the cursor before each [EventCurrent], so store
-// it there together with your rows. It clears the cursor before [EventReset].
+// With [Strict], or if that is the nodes' setting, the list after a reset has what a strict [Collection.Range] has.
+//
+// [WithCursor] continues an earlier watch with the same prefix. Watch clears the cursor before [EventReset], and advances it
+// from the end of the list on. It never covers an event that you have not handled. Store it together with your rows at
+// [EventCurrent] and at the events of [WithProgress].
 //
 //	for e, err := range inbox.Watch(ctx, "") {
 //		if err != nil {
@@ -62,8 +74,8 @@ type Event struct {
 func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option) iter.Seq2[Event, error] {
 	options = c.with(options)
 	return func(yield func(Event, error) bool) {
-		saved := cursorOf(options)
-		for cursor, wait := *saved, false; ; {
+		w := watcher{saved: cursorOf(options), progress: applied(options).Progress, yield: yield}
+		for cursor, wait := *w.saved, false; ; {
 			events, next, err := c.source().NextEvents(ctx, prefix, cursor, wait, options)
 			switch wait = false; {
 			case ctx.Err() != nil:
@@ -77,15 +89,38 @@ func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option
 				return
 			}
 			for _, e := range events {
-				if wait = e.Kind == EventCurrent; wait {
-					*saved = cursor
-				} else if e.Kind == EventReset {
-					*saved = ""
-				}
-				if !yield(e, nil) {
+				wait = e.Kind == EventCurrent
+				if !w.deliver(e, cursor) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// watcher passes the events of a watch to a program.
+type watcher struct {
+	saved    *string // the cursor of WithCursor
+	progress bool    // WithProgress
+	listing  bool    // between EventReset and EventListed
+	yield    func(Event, error) bool
+}
+
+// deliver yields an event of the batch that ends at a cursor, and reports whether the program wants more.
+func (w *watcher) deliver(e Event, cursor string) bool {
+	switch e.Kind {
+	case EventReset:
+		*w.saved, w.listing = "", true
+	case EventListed, EventProgress, EventCurrent:
+		unmarked := w.listing && e.Kind != EventListed // a node of release 0.4 has sent the list
+		if unmarked && !w.deliver(Event{Kind: EventListed, Owners: e.Owners, CutOff: e.CutOff}, cursor) {
+			return false
+		}
+		*w.saved, w.listing = cursor, false
+		if e.Kind != EventCurrent && !w.progress {
+			return true
+		}
+	case EventRow, EventDeleted, EventUnavailable:
+	}
+	return w.yield(e, nil)
 }

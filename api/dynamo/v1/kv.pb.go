@@ -1159,7 +1159,10 @@ type WatchRequest struct {
 	// Cursor is that of an earlier WatchReply, from any node. Without one the watch begins with the present rows.
 	Cursor []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Wait is for a Stream, where each request gets one reply. It delays that by up to 5 seconds until there is a change.
-	Wait          bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	// With a strict quorum, the list of the present rows has what a range with this r has. Release 0.4 ignores both.
+	R             uint32     `protobuf:"varint,5,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum        QuorumKind `protobuf:"varint,6,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1225,20 @@ func (x *WatchRequest) GetWait() bool {
 	return false
 }
 
+func (x *WatchRequest) GetR() uint32 {
+	if x != nil {
+		return x.R
+	}
+	return 0
+}
+
+func (x *WatchRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
 // WatchReply has the next states of rows.
 type WatchReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1232,7 +1249,13 @@ type WatchReply struct {
 	Current bool   `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
 	Owners  uint32 `protobuf:"varint,4,opt,name=owners,proto3" json:"owners,omitempty"`
 	// Cursor continues after this message.
-	Cursor        []byte `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor []byte `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Listed says that this message ends the list of all rows. Progress marks the later messages that are not current. Release
+	// 0.4 sets neither.
+	Listed   bool `protobuf:"varint,6,opt,name=listed,proto3" json:"listed,omitempty"`
+	Progress bool `protobuf:"varint,7,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Cut_off says that the followed owner reaches no majority of the owners. Another node may have newer rows.
+	CutOff        bool `protobuf:"varint,8,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1300,6 +1323,27 @@ func (x *WatchReply) GetCursor() []byte {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *WatchReply) GetListed() bool {
+	if x != nil {
+		return x.Listed
+	}
+	return false
+}
+
+func (x *WatchReply) GetProgress() bool {
+	if x != nil {
+		return x.Progress
+	}
+	return false
+}
+
+func (x *WatchReply) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
+	}
+	return false
 }
 
 // Wait delays the reply to a read while the key is unchanged. When the time is over, the reply has what the key has.
@@ -4629,21 +4673,26 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\askipped\x18\x03 \x01(\rR\askipped\"N\n" +
 	"\x03Row\x12\x19\n" +
 	"\bsort_key\x18\x01 \x01(\fR\asortKey\x12,\n" +
-	"\acontent\x18\x02 \x01(\v2\x12.dynamo.v1.ContentR\acontent\"r\n" +
+	"\acontent\x18\x02 \x01(\v2\x12.dynamo.v1.ContentR\acontent\"\xaf\x01\n" +
 	"\fWatchRequest\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
 	"collection\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x12\n" +
-	"\x04wait\x18\x04 \x01(\bR\x04wait\"\x8e\x01\n" +
+	"\x04wait\x18\x04 \x01(\bR\x04wait\x12\f\n" +
+	"\x01r\x18\x05 \x01(\rR\x01r\x12-\n" +
+	"\x06quorum\x18\x06 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\xdb\x01\n" +
 	"\n" +
 	"WatchReply\x12\x12\n" +
 	"\x04anew\x18\x01 \x01(\bR\x04anew\x12\"\n" +
 	"\x04rows\x18\x02 \x03(\v2\x0e.dynamo.v1.RowR\x04rows\x12\x18\n" +
 	"\acurrent\x18\x03 \x01(\bR\acurrent\x12\x16\n" +
 	"\x06owners\x18\x04 \x01(\rR\x06owners\x12\x16\n" +
-	"\x06cursor\x18\x05 \x01(\fR\x06cursor\",\n" +
+	"\x06cursor\x18\x05 \x01(\fR\x06cursor\x12\x16\n" +
+	"\x06listed\x18\x06 \x01(\bR\x06listed\x12\x1a\n" +
+	"\bprogress\x18\a \x01(\bR\bprogress\x12\x17\n" +
+	"\acut_off\x18\b \x01(\bR\x06cutOff\",\n" +
 	"\x04Wait\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x04R\x04time\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\x06R\x03tag\"\xd5\x01\n" +
@@ -5072,116 +5121,117 @@ var file_dynamo_v1_kv_proto_depIdxs = []int32{
 	3,  // 9: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	14, // 10: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
 	25, // 11: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
-	14, // 12: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
-	3,  // 13: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	17, // 14: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
-	20, // 15: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
-	3,  // 16: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 17: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 18: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	25, // 19: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
-	0,  // 20: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
-	20, // 21: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
-	31, // 22: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
-	3,  // 23: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 24: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 25: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,  // 26: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	31, // 27: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,  // 28: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	33, // 29: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,  // 30: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,  // 31: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	17, // 32: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
-	40, // 33: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	40, // 34: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,  // 35: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,  // 36: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,  // 37: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	37, // 38: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	45, // 39: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	18, // 40: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	21, // 41: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	22, // 42: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	23, // 43: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	21, // 44: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	29, // 45: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	32, // 46: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	36, // 47: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	38, // 48: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	39, // 49: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	42, // 50: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	32, // 51: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
-	26, // 52: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	27, // 53: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	11, // 54: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
-	12, // 55: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
-	8,  // 56: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
-	9,  // 57: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
-	15, // 58: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
-	6,  // 59: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	47, // 60: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	19, // 61: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	35, // 62: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	43, // 63: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	24, // 64: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	30, // 65: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	34, // 66: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	37, // 67: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	41, // 68: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	28, // 69: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
-	13, // 70: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
-	10, // 71: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
-	16, // 72: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
-	50, // 73: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,  // 74: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	18, // 75: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	21, // 76: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	22, // 77: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	44, // 78: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	48, // 79: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	48, // 80: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	23, // 81: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	29, // 82: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	32, // 83: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	36, // 84: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	38, // 85: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	39, // 86: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	42, // 87: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	26, // 88: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
-	27, // 89: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
-	11, // 90: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
-	12, // 91: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
-	15, // 92: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
-	8,  // 93: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
-	9,  // 94: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
-	9,  // 95: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
-	19, // 96: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	35, // 97: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	35, // 98: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	46, // 99: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	49, // 100: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	49, // 101: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	24, // 102: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	30, // 103: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	34, // 104: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	37, // 105: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	41, // 106: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	41, // 107: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	24, // 108: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	28, // 109: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
-	28, // 110: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
-	47, // 111: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
-	13, // 112: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
-	16, // 113: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
-	24, // 114: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
-	10, // 115: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
-	10, // 116: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
-	96, // [96:117] is the sub-list for method output_type
-	75, // [75:96] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	3,  // 12: dynamo.v1.WatchRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	14, // 13: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
+	3,  // 14: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	17, // 15: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
+	20, // 16: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
+	3,  // 17: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 18: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 19: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	25, // 20: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
+	0,  // 21: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
+	20, // 22: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
+	31, // 23: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
+	3,  // 24: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 25: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 26: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	0,  // 27: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	31, // 28: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,  // 29: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	33, // 30: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,  // 31: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,  // 32: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	17, // 33: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
+	40, // 34: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	40, // 35: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,  // 36: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,  // 37: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,  // 38: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	37, // 39: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	45, // 40: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	18, // 41: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	21, // 42: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	22, // 43: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	23, // 44: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	21, // 45: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	29, // 46: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	32, // 47: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	36, // 48: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	38, // 49: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	39, // 50: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	42, // 51: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	32, // 52: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	26, // 53: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27, // 54: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	11, // 55: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
+	12, // 56: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
+	8,  // 57: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
+	9,  // 58: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
+	15, // 59: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
+	6,  // 60: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	47, // 61: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	19, // 62: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	35, // 63: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	43, // 64: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	24, // 65: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	30, // 66: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	34, // 67: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	37, // 68: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	41, // 69: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	28, // 70: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	13, // 71: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
+	10, // 72: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
+	16, // 73: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
+	50, // 74: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,  // 75: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	18, // 76: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	21, // 77: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	22, // 78: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	44, // 79: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	48, // 80: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	48, // 81: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	23, // 82: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	29, // 83: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	32, // 84: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	36, // 85: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	38, // 86: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	39, // 87: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	42, // 88: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	26, // 89: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	27, // 90: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	11, // 91: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
+	12, // 92: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
+	15, // 93: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
+	8,  // 94: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
+	9,  // 95: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
+	9,  // 96: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
+	19, // 97: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	35, // 98: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	35, // 99: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	46, // 100: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	49, // 101: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	49, // 102: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	24, // 103: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	30, // 104: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	34, // 105: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	37, // 106: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	41, // 107: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	41, // 108: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	24, // 109: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	28, // 110: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	28, // 111: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	47, // 112: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
+	13, // 113: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
+	16, // 114: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
+	24, // 115: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
+	10, // 116: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
+	10, // 117: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
+	97, // [97:118] is the sub-list for method output_type
+	76, // [76:97] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }

@@ -1808,9 +1808,19 @@ type Follow struct {
 	Run       uint64 `protobuf:"fixed64,4,opt,name=run,proto3" json:"run,omitempty"`
 	Number    uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
 	Listed    []byte `protobuf:"bytes,6,opt,name=listed,proto3" json:"listed,omitempty"`
-	// Root, unless it is empty, only asks whether the receiver has the same rows as the node that has sent it with next_end.
-	Root          []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
-	NextEnd       int64  `protobuf:"fixed64,8,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
+	// Root, unless it is empty, asks whether the receiver has the same rows as the node that has sent it with next_end.
+	Root    []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
+	NextEnd int64  `protobuf:"fixed64,8,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
+	// The other fields need format 15. Reached is a higher number of the run, up to which the receiver must have all changes.
+	Reached uint64 `protobuf:"varint,9,opt,name=reached,proto3" json:"reached,omitempty"`
+	// Keys has sort keys. Without a survey, the answer has only the first of these rows, changed or not.
+	Keys [][]byte `protobuf:"bytes,10,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Repairs has what a quorum has of the next rows of a list. The receiver merges them first.
+	Repairs []*Item `protobuf:"bytes,11,rep,name=repairs,proto3" json:"repairs,omitempty"`
+	// Survey asks for marks in place of rows: 1 of the keys, 2 also of the next changes, 3 also of the rows behind listed.
+	Survey uint32 `protobuf:"varint,12,opt,name=survey,proto3" json:"survey,omitempty"`
+	// By_prefix asks for a notice only when a row with the prefix changes.
+	ByPrefix      bool `protobuf:"varint,13,opt,name=by_prefix,json=byPrefix,proto3" json:"by_prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1901,6 +1911,41 @@ func (x *Follow) GetNextEnd() int64 {
 	return 0
 }
 
+func (x *Follow) GetReached() uint64 {
+	if x != nil {
+		return x.Reached
+	}
+	return 0
+}
+
+func (x *Follow) GetKeys() [][]byte {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *Follow) GetRepairs() []*Item {
+	if x != nil {
+		return x.Repairs
+	}
+	return nil
+}
+
+func (x *Follow) GetSurvey() uint32 {
+	if x != nil {
+		return x.Survey
+	}
+	return 0
+}
+
+func (x *Follow) GetByPrefix() bool {
+	if x != nil {
+		return x.ByPrefix
+	}
+	return false
+}
+
 // Followed answers a Follow.
 type Followed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1918,8 +1963,11 @@ type Followed struct {
 	Root    []byte `protobuf:"bytes,8,opt,name=root,proto3" json:"root,omitempty"`
 	NextEnd int64  `protobuf:"fixed64,9,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
 	// Owners is the number of owners that the sender reaches, with itself. Full says that it has no disk space.
-	Owners        uint32 `protobuf:"varint,10,opt,name=owners,proto3" json:"owners,omitempty"`
-	Full          bool   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`
+	Owners uint32 `protobuf:"varint,10,opt,name=owners,proto3" json:"owners,omitempty"`
+	Full   bool   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`
+	// Marks answers a survey, and latest is the number of the sender's latest change.
+	Marks         []*RowMark `protobuf:"bytes,12,rep,name=marks,proto3" json:"marks,omitempty"`
+	Latest        uint64     `protobuf:"varint,13,opt,name=latest,proto3" json:"latest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2031,6 +2079,81 @@ func (x *Followed) GetFull() bool {
 	return false
 }
 
+func (x *Followed) GetMarks() []*RowMark {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *Followed) GetLatest() uint64 {
+	if x != nil {
+		return x.Latest
+	}
+	return 0
+}
+
+// RowMark stands for the state of a row at one owner.
+type RowMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SortKey       []byte                 `protobuf:"bytes,1,opt,name=sort_key,json=sortKey,proto3" json:"sort_key,omitempty"`
+	Digest        uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"` // 0: the row does not exist
+	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`  // of its latest change
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowMark) Reset() {
+	*x = RowMark{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowMark) ProtoMessage() {}
+
+func (x *RowMark) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowMark.ProtoReflect.Descriptor instead.
+func (*RowMark) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RowMark) GetSortKey() []byte {
+	if x != nil {
+		return x.SortKey
+	}
+	return nil
+}
+
+func (x *RowMark) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *RowMark) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // Lease asks an owner for one Changed when it next writes the key at a position. It has no reply.
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2041,7 +2164,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2176,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2189,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Lease) GetTopic() uint64 {
@@ -2086,7 +2209,7 @@ type Changed struct {
 
 func (x *Changed) Reset() {
 	*x = Changed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2221,7 @@ func (x *Changed) String() string {
 func (*Changed) ProtoMessage() {}
 
 func (x *Changed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2234,7 @@ func (x *Changed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changed.ProtoReflect.Descriptor instead.
 func (*Changed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Changed) GetTopic() uint64 {
@@ -2132,7 +2255,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2267,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2280,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Relay) GetKey() []byte {
@@ -2183,7 +2306,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2318,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2331,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 // TreeCompare asks which of the sender's hashes differ from the receiver's.
@@ -2229,7 +2352,7 @@ type TreeCompare struct {
 
 func (x *TreeCompare) Reset() {
 	*x = TreeCompare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2364,7 @@ func (x *TreeCompare) String() string {
 func (*TreeCompare) ProtoMessage() {}
 
 func (x *TreeCompare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2377,7 @@ func (x *TreeCompare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeCompare.ProtoReflect.Descriptor instead.
 func (*TreeCompare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TreeCompare) GetFormat() uint32 {
@@ -2300,7 +2423,7 @@ type TreeDiffer struct {
 
 func (x *TreeDiffer) Reset() {
 	*x = TreeDiffer{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2435,7 @@ func (x *TreeDiffer) String() string {
 func (*TreeDiffer) ProtoMessage() {}
 
 func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2448,7 @@ func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeDiffer.ProtoReflect.Descriptor instead.
 func (*TreeDiffer) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TreeDiffer) GetDiffer() []uint32 {
@@ -2367,7 +2490,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2502,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2515,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Barrier) GetTarget() string {
@@ -2457,7 +2580,7 @@ type BarrierReply struct {
 
 func (x *BarrierReply) Reset() {
 	*x = BarrierReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2592,7 @@ func (x *BarrierReply) String() string {
 func (*BarrierReply) ProtoMessage() {}
 
 func (x *BarrierReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2605,7 @@ func (x *BarrierReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BarrierReply.ProtoReflect.Descriptor instead.
 func (*BarrierReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BarrierReply) GetShards() uint32 {
@@ -2525,7 +2648,7 @@ type CellsAsk struct {
 
 func (x *CellsAsk) Reset() {
 	*x = CellsAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2660,7 @@ func (x *CellsAsk) String() string {
 func (*CellsAsk) ProtoMessage() {}
 
 func (x *CellsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2673,7 @@ func (x *CellsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
 func (*CellsAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CellsAsk) GetLeaves() []uint32 {
@@ -2580,7 +2703,7 @@ type CellsReply struct {
 
 func (x *CellsReply) Reset() {
 	*x = CellsReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2715,7 @@ func (x *CellsReply) String() string {
 func (*CellsReply) ProtoMessage() {}
 
 func (x *CellsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2728,7 @@ func (x *CellsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
 func (*CellsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CellsReply) GetDepth() uint32 {
@@ -2637,7 +2760,7 @@ type BucketAsk struct {
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2772,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2785,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -2700,7 +2823,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2712,7 +2835,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2725,7 +2848,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -2760,7 +2883,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2895,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +2908,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -2816,7 +2939,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2951,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2964,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -2879,7 +3002,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2891,7 +3014,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2904,7 +3027,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -2933,7 +3056,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3068,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3081,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -2991,7 +3114,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3126,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3139,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -3035,7 +3158,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3170,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3183,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Read) GetKey() []byte {
@@ -3115,7 +3238,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3250,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3263,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -3230,7 +3353,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3365,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3378,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -3349,7 +3472,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3361,7 +3484,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3374,7 +3497,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -3420,7 +3543,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3555,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3568,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -3518,7 +3641,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3653,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3666,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -3598,7 +3721,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3610,7 +3733,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3623,7 +3746,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Slice) GetItems() []*Item {
@@ -3644,7 +3767,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +3779,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +3792,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Item) GetKey() []byte {
@@ -3713,7 +3836,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3848,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3861,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *List) GetAfter() []byte {
@@ -3823,7 +3946,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3835,7 +3958,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3848,7 +3971,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -3907,7 +4030,7 @@ type Track struct {
 
 func (x *Track) Reset() {
 	*x = Track{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4042,7 @@ func (x *Track) String() string {
 func (*Track) ProtoMessage() {}
 
 func (x *Track) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4055,7 @@ func (x *Track) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Track.ProtoReflect.Descriptor instead.
 func (*Track) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Track) GetRound() uint64 {
@@ -3992,7 +4115,7 @@ type Tracked struct {
 
 func (x *Tracked) Reset() {
 	*x = Tracked{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4127,7 @@ func (x *Tracked) String() string {
 func (*Tracked) ProtoMessage() {}
 
 func (x *Tracked) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4140,7 @@ func (x *Tracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracked.ProtoReflect.Descriptor instead.
 func (*Tracked) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Tracked) GetSerial() uint64 {
@@ -4058,7 +4181,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4193,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4206,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -4125,7 +4248,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4137,7 +4260,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4150,7 +4273,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -4178,7 +4301,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4313,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4326,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -4225,7 +4348,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4360,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4373,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -4285,7 +4408,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4420,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4433,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -4342,7 +4465,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4354,7 +4477,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4367,7 +4490,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -4437,7 +4560,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4572,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4585,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -4519,7 +4642,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4531,7 +4654,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4544,7 +4667,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -4605,7 +4728,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4740,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4753,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -4680,7 +4803,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4815,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4828,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -4740,7 +4863,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4752,7 +4875,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4765,7 +4888,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -4832,7 +4955,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4967,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4980,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -4925,7 +5048,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5060,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5073,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -5009,7 +5132,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5144,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5157,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -5079,7 +5202,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5214,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5227,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -5155,7 +5278,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5167,7 +5290,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5180,7 +5303,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -5254,7 +5377,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5266,7 +5389,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5402,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -5332,7 +5455,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5467,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5480,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -5409,7 +5532,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5544,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5557,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -5478,7 +5601,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5490,7 +5613,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5503,7 +5626,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -5566,7 +5689,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5701,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5714,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -5622,7 +5745,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +5757,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +5770,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -5681,7 +5804,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +5816,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +5829,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -5726,7 +5849,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5738,7 +5861,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5751,7 +5874,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -5810,7 +5933,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5945,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5958,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -5987,7 +6110,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6122,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6135,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -6068,7 +6191,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6203,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6216,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -6138,7 +6261,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6150,7 +6273,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6163,7 +6286,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -6244,7 +6367,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +6379,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +6392,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Member) GetId() string {
@@ -6476,7 +6599,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6488,7 +6611,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6501,7 +6624,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -6580,7 +6703,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6715,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6728,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Options) GetR() uint32 {
@@ -6684,7 +6807,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6696,7 +6819,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6709,7 +6832,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Result) GetCode() Code {
@@ -6863,7 +6986,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"collection\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\fR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\fR\x02to\x12\x18\n" +
-	"\areverse\x18\x04 \x01(\bR\areverse\"\xcf\x01\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\"\xdd\x02\n" +
 	"\x06Follow\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
@@ -6874,7 +6997,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06listed\x18\x06 \x01(\fR\x06listed\x12\x12\n" +
 	"\x04root\x18\a \x01(\fR\x04root\x12\x19\n" +
-	"\bnext_end\x18\b \x01(\x10R\anextEnd\"\x96\x02\n" +
+	"\bnext_end\x18\b \x01(\x10R\anextEnd\x12\x18\n" +
+	"\areached\x18\t \x01(\x04R\areached\x12\x12\n" +
+	"\x04keys\x18\n" +
+	" \x03(\fR\x04keys\x12)\n" +
+	"\arepairs\x18\v \x03(\v2\x0f.dynamo.v1.ItemR\arepairs\x12\x16\n" +
+	"\x06survey\x18\f \x01(\rR\x06survey\x12\x1b\n" +
+	"\tby_prefix\x18\r \x01(\bR\bbyPrefix\"\xd8\x02\n" +
 	"\bFollowed\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
 	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x18\n" +
@@ -6887,7 +7016,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bnext_end\x18\t \x01(\x10R\anextEnd\x12\x16\n" +
 	"\x06owners\x18\n" +
 	" \x01(\rR\x06owners\x12\x12\n" +
-	"\x04full\x18\v \x01(\bR\x04full\"\x1d\n" +
+	"\x04full\x18\v \x01(\bR\x04full\x12(\n" +
+	"\x05marks\x18\f \x03(\v2\x12.dynamo.v1.RowMarkR\x05marks\x12\x16\n" +
+	"\x06latest\x18\r \x01(\x04R\x06latest\"T\n" +
+	"\aRowMark\x12\x19\n" +
+	"\bsort_key\x18\x01 \x01(\fR\asortKey\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\x1d\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\x06R\x05topic\"\x1f\n" +
 	"\aChanged\x12\x14\n" +
@@ -7350,7 +7485,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -7368,168 +7503,171 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*RowRange)(nil),      // 13: dynamo.v1.RowRange
 	(*Follow)(nil),        // 14: dynamo.v1.Follow
 	(*Followed)(nil),      // 15: dynamo.v1.Followed
-	(*Lease)(nil),         // 16: dynamo.v1.Lease
-	(*Changed)(nil),       // 17: dynamo.v1.Changed
-	(*Relay)(nil),         // 18: dynamo.v1.Relay
-	(*Relayed)(nil),       // 19: dynamo.v1.Relayed
-	(*TreeCompare)(nil),   // 20: dynamo.v1.TreeCompare
-	(*TreeDiffer)(nil),    // 21: dynamo.v1.TreeDiffer
-	(*Barrier)(nil),       // 22: dynamo.v1.Barrier
-	(*BarrierReply)(nil),  // 23: dynamo.v1.BarrierReply
-	(*CellsAsk)(nil),      // 24: dynamo.v1.CellsAsk
-	(*CellsReply)(nil),    // 25: dynamo.v1.CellsReply
-	(*BucketAsk)(nil),     // 26: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 27: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 28: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 29: dynamo.v1.Apply
-	(*Applied)(nil),       // 30: dynamo.v1.Applied
-	(*Hint)(nil),          // 31: dynamo.v1.Hint
-	(*Hinted)(nil),        // 32: dynamo.v1.Hinted
-	(*Read)(nil),          // 33: dynamo.v1.Read
-	(*ReadReply)(nil),     // 34: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 35: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 36: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 37: dynamo.v1.Pull
-	(*PullReply)(nil),     // 38: dynamo.v1.PullReply
-	(*Slice)(nil),         // 39: dynamo.v1.Slice
-	(*Item)(nil),          // 40: dynamo.v1.Item
-	(*List)(nil),          // 41: dynamo.v1.List
-	(*Listed)(nil),        // 42: dynamo.v1.Listed
-	(*Track)(nil),         // 43: dynamo.v1.Track
-	(*Tracked)(nil),       // 44: dynamo.v1.Tracked
-	(*Confirm)(nil),       // 45: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 46: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 47: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 48: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 49: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 50: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 51: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 52: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 53: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 54: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 55: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 56: dynamo.v1.Prepared
-	(*Accept)(nil),        // 57: dynamo.v1.Accept
-	(*Accepted)(nil),      // 58: dynamo.v1.Accepted
-	(*Erase)(nil),         // 59: dynamo.v1.Erase
-	(*Scan)(nil),          // 60: dynamo.v1.Scan
-	(*Scanned)(nil),       // 61: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 62: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 63: dynamo.v1.Vote
-	(*Voted)(nil),         // 64: dynamo.v1.Voted
-	(*Ballot)(nil),        // 65: dynamo.v1.Ballot
-	(*Refused)(nil),       // 66: dynamo.v1.Refused
-	(*Gossip)(nil),        // 67: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 68: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 69: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 70: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 71: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 72: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 73: dynamo.v1.Member
-	(*Fill)(nil),          // 74: dynamo.v1.Fill
-	(*Options)(nil),       // 75: dynamo.v1.Options
-	(*Result)(nil),        // 76: dynamo.v1.Result
+	(*RowMark)(nil),       // 16: dynamo.v1.RowMark
+	(*Lease)(nil),         // 17: dynamo.v1.Lease
+	(*Changed)(nil),       // 18: dynamo.v1.Changed
+	(*Relay)(nil),         // 19: dynamo.v1.Relay
+	(*Relayed)(nil),       // 20: dynamo.v1.Relayed
+	(*TreeCompare)(nil),   // 21: dynamo.v1.TreeCompare
+	(*TreeDiffer)(nil),    // 22: dynamo.v1.TreeDiffer
+	(*Barrier)(nil),       // 23: dynamo.v1.Barrier
+	(*BarrierReply)(nil),  // 24: dynamo.v1.BarrierReply
+	(*CellsAsk)(nil),      // 25: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),    // 26: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),     // 27: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 28: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 29: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 30: dynamo.v1.Apply
+	(*Applied)(nil),       // 31: dynamo.v1.Applied
+	(*Hint)(nil),          // 32: dynamo.v1.Hint
+	(*Hinted)(nil),        // 33: dynamo.v1.Hinted
+	(*Read)(nil),          // 34: dynamo.v1.Read
+	(*ReadReply)(nil),     // 35: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 36: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 37: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 38: dynamo.v1.Pull
+	(*PullReply)(nil),     // 39: dynamo.v1.PullReply
+	(*Slice)(nil),         // 40: dynamo.v1.Slice
+	(*Item)(nil),          // 41: dynamo.v1.Item
+	(*List)(nil),          // 42: dynamo.v1.List
+	(*Listed)(nil),        // 43: dynamo.v1.Listed
+	(*Track)(nil),         // 44: dynamo.v1.Track
+	(*Tracked)(nil),       // 45: dynamo.v1.Tracked
+	(*Confirm)(nil),       // 46: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 47: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 48: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 49: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 50: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 51: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 52: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 53: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 54: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 55: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 56: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 57: dynamo.v1.Prepared
+	(*Accept)(nil),        // 58: dynamo.v1.Accept
+	(*Accepted)(nil),      // 59: dynamo.v1.Accepted
+	(*Erase)(nil),         // 60: dynamo.v1.Erase
+	(*Scan)(nil),          // 61: dynamo.v1.Scan
+	(*Scanned)(nil),       // 62: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 63: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 64: dynamo.v1.Vote
+	(*Voted)(nil),         // 65: dynamo.v1.Voted
+	(*Ballot)(nil),        // 66: dynamo.v1.Ballot
+	(*Refused)(nil),       // 67: dynamo.v1.Refused
+	(*Gossip)(nil),        // 68: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 69: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 70: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 71: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 72: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 73: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 74: dynamo.v1.Member
+	(*Fill)(nil),          // 75: dynamo.v1.Fill
+	(*Options)(nil),       // 76: dynamo.v1.Options
+	(*Result)(nil),        // 77: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
 	10, // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
 	11, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	29, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	30, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	33, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	34, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	66, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	35, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	36, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	67, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	68, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	37, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	38, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
-	20, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
-	21, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	26, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	27, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	31, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	32, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	43, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
-	44, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
-	45, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	47, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	48, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	49, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	63, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	64, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	41, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	42, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	18, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	19, // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	22, // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
-	23, // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
-	50, // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	53, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	55, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	56, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	57, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	58, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	59, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	60, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	61, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	24, // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	25, // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	39, // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	30, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	31, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	34, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	35, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	67, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	36, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	37, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	68, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	69, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	38, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	39, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	21, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
+	22, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
+	27, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	28, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	32, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	33, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	44, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
+	45, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
+	46, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	48, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	49, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	50, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	64, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	65, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	42, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	43, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	19, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	20, // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	23, // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
+	24, // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
+	51, // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	54, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	56, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	57, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	58, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	59, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	60, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	61, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	62, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	25, // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	26, // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	40, // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
 	14, // 47: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
 	15, // 48: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	16, // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	17, // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	40, // 51: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	28, // 52: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 53: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	75, // 54: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	76, // 55: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	40, // 56: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	40, // 57: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	13, // 58: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	40, // 59: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	46, // 60: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	46, // 61: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	51, // 62: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 63: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	52, // 64: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 65: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	52, // 66: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	54, // 67: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	54, // 68: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	54, // 69: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	54, // 70: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	62, // 71: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	65, // 72: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	65, // 73: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	65, // 74: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	65, // 75: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 76: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	69, // 77: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	69, // 78: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	73, // 79: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 80: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	71, // 81: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	72, // 82: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	70, // 83: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 84: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 85: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 86: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	74, // 87: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 88: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 89: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 90: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 91: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 92: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 93: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	93, // [93:94] is the sub-list for method output_type
-	92, // [92:93] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	17, // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	18, // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	41, // 51: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	41, // 52: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	16, // 53: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	29, // 54: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 55: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	76, // 56: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	77, // 57: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	41, // 58: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	41, // 59: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	13, // 60: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	41, // 61: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	47, // 62: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	47, // 63: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	52, // 64: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 65: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	53, // 66: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 67: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	53, // 68: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	55, // 69: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	55, // 70: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	55, // 71: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	55, // 72: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	63, // 73: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	66, // 74: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	66, // 75: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	66, // 76: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	66, // 77: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 78: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	70, // 79: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	70, // 80: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	74, // 81: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 82: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	72, // 83: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	73, // 84: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	71, // 85: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 86: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 87: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 88: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	75, // 89: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 90: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 91: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 92: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 93: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 94: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 95: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	95, // [95:96] is the sub-list for method output_type
+	94, // [94:95] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -7586,14 +7724,14 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Lease)(nil),
 		(*Envelope_Changed)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[26].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -16,12 +16,15 @@ from ._sync.client import Client, Collection, Store
 from ._sync.guarded import Guarded, Lock
 from ._sync.typed import Counter, Expiry, Map, Set
 from ._types import (
+    Checkpoint,
     Current,
     Deleted,
     Event,
     GuardedValue,
     Interrupted,
+    Listed,
     Options,
+    Progress,
     Reset,
     Result,
     Row,
@@ -31,6 +34,7 @@ from ._types import (
 __all__ = [
     "AccessError",
     "BatchError",
+    "Checkpoint",
     "Client",
     "Collection",
     "ConditionFailedError",
@@ -44,12 +48,14 @@ __all__ = [
     "GuardedValue",
     "Interrupted",
     "InvalidRequestError",
+    "Listed",
     "Lock",
     "LockLostError",
     "LockedError",
     "Map",
     "NotFoundError",
     "Options",
+    "Progress",
     "Reset",
     "Result",
     "Row",

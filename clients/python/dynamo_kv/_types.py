@@ -75,11 +75,27 @@ class Deleted:
 
 
 @dataclass(frozen=True)
-class Current:
-    """The watch has delivered all changes of one replica, which reaches `owners` replicas."""
+class Checkpoint:
+    """`cursor` resumes the watch here. The watched replica reaches `owners` replicas, with itself.
+
+    With `cut_off` these are no majority, so you may lack acknowledged writes.
+    """
 
     cursor: str
     owners: int
+    cut_off: bool = False
+
+
+class Listed(Checkpoint):
+    """The rows that follow a reset are complete."""
+
+
+class Progress(Checkpoint):
+    """Further changes follow."""
+
+
+class Current(Checkpoint):
+    """The watch has delivered all changes of its replica."""
 
 
 @dataclass(frozen=True)
@@ -89,4 +105,4 @@ class Interrupted:
     error: DynamoError
 
 
-Event = Reset | Row | Deleted | Current | Interrupted
+Event = Reset | Row | Deleted | Listed | Progress | Current | Interrupted

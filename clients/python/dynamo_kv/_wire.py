@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ._errors import DynamoError, error_of
-from ._types import Current, Data, Deleted, Duration, Event, Reset, Result, Row
+from ._types import Current, Data, Deleted, Duration, Event, Listed, Progress, Reset, Result, Row
 
 Json = dict[str, Any]
 
@@ -141,8 +141,9 @@ def event_of(line: Json) -> Event | None:
         raise error_of(line["error"], 503 if line.get("unavailable") else 0)
     if line.get("reset"):
         return Reset()
-    if line.get("current"):
-        return Current(line["cursor"], line.get("owners", 1))
+    for name, kind in (("listed", Listed), ("progress", Progress), ("current", Current)):
+        if line.get(name):
+            return kind(line["cursor"], line.get("owners", 1), line.get("cut_off", False))
     if line.get("deleted"):
         return Deleted(name_of(line, "row"))
     return row_of(line) if "row" in line or "row_base64" in line else None

@@ -8,7 +8,7 @@ from itertools import islice
 from threading import Thread
 from typing import Any
 
-from dynamo_kv import AccessError, BatchError, Client, UnavailableError
+from dynamo_kv import AccessError, BatchError, Client, Current, Listed, Progress, UnavailableError
 from dynamo_kv.asyncio import Client as AsyncClient
 
 
@@ -85,8 +85,23 @@ class AnswersTest(unittest.TestCase):
     def test_watch_drops_its_cursor_at_a_reset(self) -> None:
         reset = (200, {"reset": True})
         db = self.serve((200, {"current": True, "cursor": "x", "owners": 3}), reset, reset)
-        list(islice(db.collection("c").watch(), 5))
+        list(islice(db.collection("c").watch(), 6))
         self.assertEqual(["cursor=x" in request.path for request in self.sent], [False, True, False])
+
+    def test_watch_leaves_a_node_that_is_cut_off(self) -> None:
+        db = self.serve(
+            (200, {"listed": True, "cursor": "x", "owners": 1, "cut_off": True}),
+            (200, {"progress": True, "cursor": "y", "owners": 2}),
+        )
+        events = list(islice(db.collection("c").watch(), 2))
+        self.assertEqual(events, [Listed("x", 1, cut_off=True), Progress("y", 2)])
+        self.assertIn("cursor=x", self.sent[1].path)
+
+    def test_watch_at_release_0_4(self) -> None:
+        refusal = {"error": {"code": "invalid_request", "message": 'the parameter "progress" is unknown'}}
+        db = self.serve((400, refusal), (200, {"current": True, "cursor": "x", "owners": 3}))
+        self.assertEqual(list(islice(db.collection("c").watch(), 2)), [Listed("x", 3), Current("x", 3)])
+        self.assertEqual(["progress" in request.path for request in self.sent], [True, False])
 
     def test_open_watches_end_quietly_with_the_event_loop(self) -> None:
         self.serve(*[(200, {"reset": True})] * 10)

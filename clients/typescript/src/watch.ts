@@ -8,25 +8,36 @@ import type { Request } from "./wire.js";
 export interface WatchOptions {
   prefix?: Data | undefined;
   cursor?: string | undefined;
+  /** With "strict", the rows after a reset are those of a strict range that asks `r` replicas. */
+  quorum?: "strict" | "sloppy" | undefined;
+  r?: number | undefined;
   /** Ends the watch without an error. */
   signal?: AbortSignal | undefined;
 }
 
 /**
  * - reset: discard your copy of the rows and your cursor. All existing rows follow.
- * - current: the watch has delivered all changes of one replica, which reaches `owners` replicas.
+ * - listed: these rows are complete.
+ * - progress: further changes follow.
+ * - current: the watch has delivered all changes of its replica.
  * - interrupted: the watch has lost its node, and tries the next one.
+ *
+ * The replica reaches `owners` replicas, with itself. With `cutOff` these are no majority, so you may lack writes.
  */
 export type WatchEvent =
   | { type: "reset" }
   | { type: "row"; row: Row }
   | { type: "deleted"; key: string }
-  | { type: "current"; cursor: string; owners: number }
+  | { type: "listed" | "progress" | "current"; cursor: string; owners: number; cutOff: boolean }
   | { type: "interrupted"; error: DynamoError };
 
 interface LineJson extends RowJson {
   reset?: boolean;
   deleted?: boolean;
+  listed?: boolean;
+  progress?: boolean;
+  current?: boolean;
+  cut_off?: boolean;
   cursor?: string;
   owners?: number;
   unavailable?: boolean;
@@ -34,33 +45,47 @@ interface LineJson extends RowJson {
 }
 
 const SILENCE_MS = 12_000; // nodes send an event every 5 s
+const STAY_STEP_MS = 2000; // a watch stays this much longer at a node that is cut off, after each move in vain
+const MAX_STAY_MS = 30_000;
 
 /** Follows a collection. It also leaves a node whose replica is cut off from most others. */
 export async function* watch(cluster: Cluster, path: string, options: WatchOptions): AsyncGenerator<WatchEvent, void> {
-  const { prefix, signal } = options;
+  const { prefix, quorum, r, signal } = options;
   let cursor = options.cursor;
-  let mostOwners = 2;
-  let moves = 0; // since a replica reached a majority; each other node gets one try
+  let progress: true | undefined = true; // nodes of release 0.4 refuse it
+  let mostOwners = 1; // they also do not say that they are cut off
+  let moves = 0; // since a replica reached a majority
   for (let failures = 0; !signal?.aborted; failures++) {
     const node = cluster.nodes[0];
+    const stayUntil = performance.now() + Math.min(moves * STAY_STEP_MS, MAX_STAY_MS);
+    const request: Request = { method: "GET", path, query: { prefix, cursor, quorum, r, progress }, signal };
     try {
-      for await (const event of events(node, { method: "GET", path, query: { prefix, cursor }, signal })) {
+      for await (const event of events(node, request)) {
+        if (event.type === "current" && !cursor) yield { ...event, type: "listed" }; // release 0.4
         yield event;
         if (signal?.aborted) return;
         if (event.type === "reset") cursor = undefined;
-        if (event.type !== "current") continue;
+        if (!("cursor" in event)) continue;
         cursor = event.cursor;
         failures = 0;
         mostOwners = Math.max(mostOwners, event.owners);
-        moves = 2 * event.owners > mostOwners ? 0 : moves + 1;
-        if (moves > 0 && moves < cluster.nodes.length) break;
+        const cutOff = progress ? event.cutOff : 2 * event.owners <= mostOwners;
+        if (!cutOff) moves = 0;
+        if (!cutOff || performance.now() < stayUntil) continue;
+        moves++;
+        break;
       }
     } catch (error) {
       if (signal?.aborted) return;
+      if (progress && String(error).includes('parameter "progress" is unknown')) {
+        progress = undefined;
+        continue;
+      }
       if (!(error instanceof UnavailableError)) throw error;
       error.mayBeStored = false;
       yield { type: "interrupted", error };
     }
+    progress = true;
     cluster.demote(node);
     await sleep(backoff(failures), signal);
   }
@@ -86,7 +111,8 @@ async function* events(node: Node, request: Request): AsyncGenerator<WatchEvent,
 function eventOf(line: LineJson): WatchEvent | undefined {
   if (line.error) throw errorOf(line.error, line.unavailable ? 503 : 0);
   if (line.reset) return { type: "reset" };
-  if (line.cursor) return { type: "current", cursor: line.cursor, owners: line.owners ?? 1 };
+  const type = (["listed", "progress", "current"] as const).find((name) => line[name]);
+  if (type) return { type, cursor: line.cursor ?? "", owners: line.owners ?? 1, cutOff: line.cut_off ?? false };
   const row = new Row(line);
   if (!row.key) return undefined;
   return line.deleted ? { type: "deleted", key: row.key } : { type: "row", row };

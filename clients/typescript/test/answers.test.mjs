@@ -68,6 +68,25 @@ test("a watch drops its cursor at a reset", async () => {
   assert.deepEqual(urlsWith("cursor=x"), [false, true, false]);
 });
 
+test("a watch leaves a node that is cut off", async () => {
+  const cutOff = { listed: true, cursor: "x", owners: 1, cut_off: true };
+  const { db, urlsWith } = serve([200, cutOff], [200, { progress: true, cursor: "y", owners: 2 }]);
+  const watch = db.collection("c").watch();
+  assert.deepEqual((await watch.next()).value, { type: "listed", cursor: "x", owners: 1, cutOff: true });
+  assert.deepEqual((await watch.next()).value, { type: "progress", cursor: "y", owners: 2, cutOff: false });
+  await watch.return();
+  assert.deepEqual(urlsWith("cursor=x"), [false, true]);
+});
+
+test("a watch at a release without the parameter progress", async () => {
+  const refusal = failure("invalid_request", undefined, 'the query parameter "progress" is unknown');
+  const { db, urlsWith } = serve([400, refusal], [200, { current: true, cursor: "x", owners: 3 }]);
+  const watch = db.collection("c").watch();
+  assert.deepEqual([(await watch.next()).value.type, (await watch.next()).value.type], ["listed", "current"]);
+  await watch.return();
+  assert.deepEqual(urlsWith("progress"), [true, false]);
+});
+
 test("bad arguments send nothing", async () => {
   const { db, sent } = serve();
   await assert.rejects(db.put("k", "v", { signal: AbortSignal.abort() }), { code: "aborted", mayBeStored: false });

@@ -160,6 +160,7 @@ type Coordinator struct {
 	repairs  repairs
 	probes   probes
 	bulk     bulk
+	steps    watchSteps
 
 	// latencies is a ring buffer with the times of the latest answers. answers counts those since TakeLatencies.
 	latencies []time.Duration
@@ -237,7 +238,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.timers.due())
+	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.timers.due())
 	return at, at != core.Never
 }
 
@@ -249,6 +250,7 @@ func (c *Coordinator) Tick(now core.Now, out *core.Out) {
 	}
 	c.admitQueued(now, out)
 	c.beginBulk(now, out)
+	c.beginSteps(now, out)
 }
 
 // SetView sets a newer view. Running requests only react if it has other layouts.

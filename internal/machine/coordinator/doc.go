@@ -33,7 +33,7 @@
 //	write.go     writing      mints a version and replicates it
 //	forward.go   forwarding   has another node coordinate the write
 //	listing.go   listing      reads a part of a partition from R owners, as background work, or a range of rows
-//	follow.go    following    reads the changes of a collection from one owner
+//	follow.go    following    reads the changes of a collection from one owner, and compares the others (standby.go)
 //	restore.go   restoring    mints many keys of a backup, and sends them to all owners, as background work
 //	probe.go     probing      reads only to learn an owner's latency
 //	relay.go     relaying     sends a write to another datacentre

@@ -6,69 +6,83 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-const (
-	// compareAgain says in one of how many idle steps a cursor that has all owners is renewed. Otherwise their floors would pass it.
-	compareAgain = 12
-	// ownTries is how many peer timeouts this node's disk gets as a source. A peer gets as many tries.
-	ownTries = 4
-)
+// ownTries is how many peer timeouts this node's disk gets as a source. A peer gets as many tries.
+const ownTries = 4
 
 // following reads the next changes of a collection from one owner, the source. It is the task of watches. It asks one owner
-// after the other, and first those at which the cursor can continue. An idle watcher then learns where it can continue at
-// the others.
+// after the other, and first those at which the cursor can continue. Then it may compare the other owners with the source.
 type following struct {
 	defaults
 	r      *request
 	layout ring.Name
-	left   []id.Node     // the owners that were not asked, the best one first
-	asked  id.Node       // the latest one
-	ownBy  time.Duration // until when this node's answer must be durable
+	owners []id.Node
+	// surveys is set if all members know the messages of core.FormatRounds.
+	surveys bool
+	// before is the watcher's cursor, without the standbys that cannot be used.
+	before core.Cursor
 
-	latest *core.Followed // of asked; nil: it has none yet
+	left     []id.Node // the owners that were not asked or compared, the best one first
+	asked    id.Node   // the latest one
+	question *core.Follow
+	latest   *core.Followed // of asked; nil: it has none yet
+	ownBy    time.Duration  // until when this node's answer must be durable
+
 	source id.Node
 	answer *core.Followed // of source; nil: no owner has answered
 
-	comparing bool
-	cursor    core.Cursor // after answer
+	// next is the cursor after answer. It is nil until the source is chosen.
+	next *nextCursor
+	// comparison is the one that is under way, or nil.
+	comparison *standbyCheck
 }
 
-func (t *following) begin(_ core.Now, out *core.Out) outcome {
+func (t *following) begin(_ core.Now, _ *core.Out) outcome {
 	r, c := t.r, t.r.c
 	at := c.view.ReadLayout()
-	*t = following{r: r, layout: at.Name(), left: slices.Clone(at.Owners(r.partition))}
-	r.calls.policy, r.own.State = policy{retries: true}, quorum.Idle
-	r.calls.release(out)
-	r.calls.addOwners(r.partition, at)
-	slices.SortStableFunc(t.left, func(a, b id.Node) int { return cmp.Compare(c.rankSource(r.Watch, a), c.rankSource(r.Watch, b)) })
+	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), surveys: c.view.Agreed >= core.FormatRounds, before: r.Watch.Cursor}
+	if !t.surveys {
+		t.before.Sources = slices.DeleteFunc(slices.Clone(t.before.Sources), func(s core.Source) bool { return !s.IsExact() })
+	}
+	if lists := len(t.before.Sources) == 0 || len(t.before.Listed) > 0; lists && r.quorumPage == nil && t.isStrict() {
+		return r.readQuorumPage(t.before.Listed)
+	}
+	t.left = slices.SortedStableFunc(slices.Values(t.owners), c.sourceOrder(&t.before))
 	return then(settle)
 }
 
 // OwnQuestion returns what this node is asked for a watch, or nil if another owner is asked first.
 func (c *Coordinator) OwnQuestion(w *core.Watch) *core.Follow {
 	at := c.view.ReadLayout()
-	first := slices.MinFunc(at.Owners(at.At(w.Collection.Position())), func(a, b id.Node) int {
-		return cmp.Compare(c.rankSource(w, a), c.rankSource(w, b))
-	})
+	first := slices.MinFunc(at.Owners(at.At(w.Collection.Position())), c.sourceOrder(&w.Cursor))
 	if first != c.view.Self {
 		return nil
 	}
-	return changesFrom(w, first)
+	return changesFrom(w, &w.Cursor, first)
+}
+
+// sourceOrder returns the order in which the owners are asked for changes.
+func (c *Coordinator) sourceOrder(cursor *core.Cursor) func(a, b id.Node) int {
+	return func(a, b id.Node) int { return cmp.Compare(c.rankSource(cursor, a), c.rankSource(cursor, b)) }
 }
 
 // rankSource is lowest for the owner to ask first. A new source resets the watcher, so the cursor counts more than a suspicion.
-func (c *Coordinator) rankSource(w *core.Watch, n id.Node) int {
-	const most = ring.MaxReplicas
-	switch i, status := indexOfSource(w.Cursor.Sources, n), c.status(n); {
+// The standby with the fewest differences has probably missed the fewest writes.
+func (c *Coordinator) rankSource(cursor *core.Cursor, n id.Node) int {
+	const most = maxDiffersBytes // more than the rows that differ
+	switch s, status := readySource(cursor, n), c.status(n); {
 	case status == core.Dead:
 		return most + 3
-	case i >= 0:
-		return i
+	case s != nil && c.caller.Open(n):
+		return most - 1
+	case s != nil && n == cursor.Sources[0].Node:
+		return -1
+	case s != nil:
+		return len(s.Differs)
 	case n == c.view.Self:
 		return most
 	case status == core.Alive:
@@ -77,44 +91,36 @@ func (c *Coordinator) rankSource(w *core.Watch, n id.Node) int {
 	return most + 2
 }
 
-func indexOfSource(all []core.Source, n id.Node) int {
-	return slices.IndexFunc(all, func(s core.Source) bool { return s.Node == n })
-}
-
 // changesFrom returns the question for the changes that an owner has for a watcher.
-func changesFrom(w *core.Watch, n id.Node) *core.Follow {
+func changesFrom(w *core.Watch, cursor *core.Cursor, n id.Node) *core.Follow {
 	m := &core.Follow{Collection: w.Collection, Prefix: w.Prefix}
-	if i := indexOfSource(w.Cursor.Sources, n); i >= 0 {
-		m.Continues, m.After, m.Listed = true, w.Cursor.Sources[i].Arrival, w.Cursor.Listed
+	if s := readySource(cursor, n); s != nil {
+		m.Continues, m.After, m.Reached, m.Keys, m.Listed = true, s.Arrival, s.Reached, s.Differs, cursor.Listed
 	}
 	return m
 }
 
-// question returns what an owner is asked.
-func (t *following) question(n id.Node) *core.Follow {
-	w := t.r.Watch
-	if t.comparing {
-		return &core.Follow{Collection: w.Collection, Prefix: w.Prefix, Root: t.answer.Root, NextEnd: t.answer.NextEnd}
+func (t *following) message(core.Now, *peer) (core.Message, int) {
+	if t.question.Compares() {
+		return t.question, 0
 	}
-	return changesFrom(w, n)
+	return t.question, core.MaxListBytes
 }
 
-func (t *following) message(_ core.Now, p *peer) (core.Message, int) {
-	if t.comparing {
-		return t.question(p.Node), 0
-	}
-	return t.question(p.Node), core.MaxListBytes
-}
-
-// ask asks an owner, which may be this node.
-func (t *following) ask(now core.Now, n id.Node, out *core.Out) {
+// ask asks an owner, which may be this node. Comparisons are not repeated, because events wait for them.
+func (t *following) ask(now core.Now, n id.Node, m *core.Follow, out *core.Out) {
 	r := t.r
-	if t.asked, t.latest = n, nil; n != r.own.Node {
+	r.renew() // the owner may still answer an earlier question
+	r.calls.release(out)
+	r.calls.addOwners(r.partition, r.c.view.ReadLayout())
+	r.calls.policy, r.own.State = policy{retries: !m.Compares()}, quorum.Idle
+	t.asked, t.question, t.latest = n, m, nil
+	if n != r.own.Node {
 		r.ask(now, r.calls.owner(n), out)
 		return
 	}
 	var batch uint64
-	if t.latest, batch = r.c.shard.Follow(now, t.question(n), out); t.latest == nil {
+	if t.latest, batch = r.c.shard.Follow(now, m, out); t.latest == nil {
 		r.own.State = quorum.Failed
 		return
 	}
@@ -137,79 +143,121 @@ func (t *following) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 
 // settle takes the answer of the owner that was asked, and asks the next one.
 func (t *following) settle(now core.Now, out *core.Out) outcome {
-	for {
-		switch state := t.r.stateOf(t.asked); {
-		case state == quorum.Asked, state == quorum.Waiting, state == quorum.Stale:
-			return then(wait)
-		case state == quorum.Done && t.comparing:
-			t.takeComparison()
-		case state == quorum.Done:
-			t.takeAnswer(out)
-		}
+	switch t.r.stateOf(t.asked) {
+	case quorum.Asked, quorum.Waiting, quorum.Stale:
+		return then(wait)
+	case quorum.Done:
+	default:
+		t.latest = nil
+	}
+	if t.next != nil {
+		return t.compare(now, out)
+	}
+	if t.latest != nil {
+		t.takeAnswer()
+	}
+	switch {
+	case len(t.left) > 0:
+		t.askForChanges(now, out)
+		return then(settle)
+	case t.answer == nil:
+		return t.end(now, core.CodeQuorum)
+	case t.lacksQuorumPage():
+		return t.r.readQuorumPage(nil)
+	}
+	t.acceptAnswer()
+	if t.next.beginComparing(now) {
+		t.left = slices.DeleteFunc(slices.Clone(t.owners), func(n id.Node) bool {
+			return n == t.source || t.r.c.status(n) != core.Alive || t.r.c.caller.Open(n)
+		})
+	}
+	return t.compare(now, out)
+}
+
+// askForChanges asks the next owner to be the source.
+func (t *following) askForChanges(now core.Now, out *core.Out) {
+	n := t.left[0]
+	t.left = t.left[1:]
+	m := changesFrom(t.r.Watch, &t.before, n)
+	m.ByPrefix = t.surveys
+	if q := t.r.quorumPage; q != nil {
+		m.Repairs = q.result.Page.Items
+		m.Continues = m.Continues && len(q.behind) > 0 // a list must begin where the page does
+	}
+	t.ask(now, n, m, out)
+}
+
+// isCutOff reports whether the sender of an answer reaches no majority of the owners.
+func (t *following) isCutOff(m *core.Followed) bool { return 2*m.Owners <= len(t.owners) }
+
+// flaw says why another owner may be a better source. Higher ones are worse.
+type flaw uint8
+
+const (
+	flawless flaw = iota
+	resetsWatcher
+	missesWrites
+)
+
+func (t *following) flawOf(m *core.Followed) flaw {
+	switch {
+	case m.Full || t.isCutOff(m):
+		return missesWrites
+	case m.Reset:
+		return resetsWatcher
+	}
+	return flawless
+}
+
+// takeAnswer makes the owner that was asked the source, unless an earlier one is as good. It leaves the owners to ask that
+// may be better.
+func (t *following) takeAnswer() {
+	if t.answer == nil || t.flawOf(t.latest) < t.flawOf(t.answer) {
+		t.source, t.answer = t.asked, t.latest
+	}
+	flaw := t.flawOf(t.answer)
+	t.left = slices.DeleteFunc(t.left, func(n id.Node) bool {
+		mayBeBetter := flaw == missesWrites || flaw == resetsWatcher && readySource(&t.before, n) != nil
+		return !mayBeBetter || t.r.c.status(n) != core.Alive
+	})
+}
+
+// acceptAnswer ends the choice of the source.
+func (t *following) acceptAnswer() {
+	if q := t.r.quorumPage; q != nil {
+		t.answer = q.limit(t.answer)
+	}
+	t.next = newNextCursor(t.r.Watch, t.before, t.source, t.answer, t.owners, t.surveys)
+}
+
+// compare passes the latest answer to the comparison, and asks the next question.
+func (t *following) compare(now core.Now, out *core.Out) outcome {
+	if t.comparison == nil || t.latest == nil || !t.comparison.take(t.latest) {
 		if len(t.left) == 0 {
-			return t.end(now, core.CodeQuorum)
+			return t.end(now, core.CodeOK)
 		}
-		next := t.left[0]
-		t.left = t.left[1:]
-		t.ask(now, next, out)
+		t.comparison, t.left = newStandbyCheck(t.next, t.left[0]), t.left[1:]
 	}
-}
-
-// takeAnswer makes the owner that was asked the source. One that misses writes stays it only if no other one is better.
-func (t *following) takeAnswer(out *core.Out) {
-	r, m := t.r, t.latest
-	owners := r.c.view.ReadLayout().Owners(r.partition)
-	misses := m.Full || m.Owners == 1 && len(owners) > 1
-	if misses {
-		t.left = slices.DeleteFunc(t.left, func(n id.Node) bool { return r.c.status(n) != core.Alive })
-	}
-	if misses && t.answer != nil {
-		return
-	}
-	t.source, t.answer = t.asked, m
-	t.cursor = core.Cursor{Sources: []core.Source{{Node: t.source, Arrival: m.Through}}, Listed: m.Listed}
-	quiet := m.Current && !m.Listing && len(m.Items) == 0
-	for _, s := range r.Watch.Cursor.Sources {
-		if (quiet || bug.On(bug.KeepOtherSources)) && s.Node != t.source && slices.Contains(owners, s.Node) {
-			t.cursor.Sources = append(t.cursor.Sources, s)
-		}
-	}
-	if misses {
-		return
-	}
-	t.left = nil
-	if quiet && r.Watch.Idle && m.Root != (core.TreeHash{}) && (len(t.cursor.Sources) < m.Owners || r.c.rng.IntN(compareAgain) == 0) {
-		t.beginComparing(owners, out)
-	}
-}
-
-// beginComparing lets the task ask the other owners whether they have the rows of the source.
-func (t *following) beginComparing(owners []id.Node, out *core.Out) {
-	r := t.r
-	t.comparing, t.asked = true, ""
-	t.left = slices.DeleteFunc(slices.Clone(owners), func(n id.Node) bool { return n == t.source || r.c.status(n) != core.Alive })
-	r.renew() // an owner may still answer the question for changes
-	r.calls.policy, r.own.State = policy{}, quorum.Idle
-	r.calls.release(out)
-	r.calls.addOwners(r.partition, r.c.view.ReadLayout())
-}
-
-// takeComparison adds the owner that was asked to the cursor, if it has the rows of the source.
-func (t *following) takeComparison() {
-	if t.latest.Current {
-		others := slices.DeleteFunc(t.cursor.Sources, func(s core.Source) bool { return s.Node == t.asked })
-		t.cursor.Sources = append(others, core.Source{Node: t.asked, Arrival: t.latest.Through})
-	}
+	n, m := t.comparison.question()
+	t.ask(now, n, m, out)
+	return then(settle)
 }
 
 // end answers the client with the events of the source, or with a code if there is none.
 func (t *following) end(now core.Now, code core.Code) outcome {
-	m := t.answer
-	if m == nil {
+	if t.answer == nil || t.lacksQuorumPage() {
 		return finishWith(core.Result{Code: code, Required: 1})
 	}
-	events := &core.Events{Reset: m.Reset, Listing: m.Listing, Items: m.Items, Current: m.Current, Owners: m.Owners, Cursor: t.cursor}
-	return finishWith(t.r.c.unlessWrongClock(now, m.Items, core.Result{Code: core.CodeOK, Acknowledged: 1, Required: 1, Events: events}))
+	if t.next == nil {
+		t.acceptAnswer()
+	}
+	m, result := t.answer, core.Result{Code: core.CodeOK, Acknowledged: 1, Required: 1}
+	if q := t.r.quorumPage; q != nil {
+		result.Acknowledged, result.Required = q.result.Acknowledged, q.result.Required
+	}
+	result.Events = &core.Events{Reset: m.Reset, Listing: m.Listing, Items: m.Items, Current: m.Current, Owners: m.Owners, CutOff: t.isCutOff(m)}
+	t.next.finish(now, result.Events)
+	return finishWith(t.r.c.unlessWrongClock(now, m.Items, result))
 }
 
 func (t *following) expire(now core.Now, _ *core.Out) outcome { return t.end(now, core.CodeTimeout) }
@@ -233,6 +281,5 @@ func (t *following) relayout(now core.Now, out *core.Out) outcome {
 	if t.r.c.view.ReadLayout().Name() == t.layout {
 		return then(wait)
 	}
-	t.r.renew()
 	return t.begin(now, out)
 }

@@ -190,6 +190,10 @@ func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 	if result.Code == core.CodeOK {
 		result.Page = l.merged
 	}
+	if q := l.r.quorumPage; q != nil && result.Page != nil {
+		q.result = result
+		return then(restart)
+	}
 	if l.slot == nil {
 		if result.Page != nil {
 			l.countSkipped(now, result.Page)

@@ -31,6 +31,10 @@ func (q *queue) due() time.Duration {
 
 // Submit takes a client's request: it begins, waits or is refused.
 func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
+	if q.Op == core.OpWatch {
+		c.submitStep(now, q, out)
+		return
+	}
 	switch c.limiter.Admit(now.Mono, c.running(), len(c.queue.waiting)) {
 	case admission.Begin:
 		c.admit(now, q, out)
@@ -172,7 +176,7 @@ func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.O
 
 // Abandon answers all clients that wait, since the node stops.
 func (c *Coordinator) Abandon(out *core.Out) {
-	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting) {
+	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting) {
 		c.refuseRequest(q, core.CodeStopped, out)
 	}
 	for _, r := range c.slots {
@@ -186,12 +190,12 @@ func (c *Coordinator) Abandon(out *core.Out) {
 
 // HasClients reports whether a client of this node waits for an answer.
 func (c *Coordinator) HasClients() bool {
-	queued := len(c.queue.waiting) + len(c.unagreed.waiting) + len(c.clock.uncompared.waiting) + len(c.bulk.waiting)
+	queued := len(c.queue.waiting) + len(c.unagreed.waiting) + len(c.clock.uncompared.waiting) + len(c.bulk.waiting) + len(c.steps.waiting)
 	return queued > 0 || slices.ContainsFunc(c.slots, func(r *request) bool { return r.isRunning() && !r.replied && r.from == nil })
 }
 
-// running returns how many requests have begun and are not answered.
-func (c *Coordinator) running() int { return c.Active() - c.background }
+// running returns how many requests have begun and are not answered, without the steps of watches.
+func (c *Coordinator) running() int { return c.Active() - c.background - c.steps.running }
 
 // Capacity returns how many requests may come in before others end.
 func (c *Coordinator) Capacity() int { return c.limiter.Capacity(c.running(), len(c.queue.waiting)) }

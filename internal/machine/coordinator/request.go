@@ -54,6 +54,8 @@ type request struct {
 	found    findings
 	forwards forwards
 	refusals refusals
+	// quorumPage is nil unless the request lists rows for a strict watch.
+	quorumPage *quorumPage
 }
 
 // ownPart is this node's part in a request. It is Asked once the replica was read or written, and Done once that is durable.
@@ -88,6 +90,9 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 		return nil
 	}
 	r.Request, r.given, r.began = q, q.Context, now.Mono
+	if q.Op == core.OpWatch {
+		c.steps.running++
+	}
 	r.trace = newTrace(now, q.Trace)
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
 	if r.Options.Repair == core.RepairBlocking {
@@ -191,7 +196,11 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	if !searched && !r.Background && r.Op != core.OpRestore && !r.readsRows() { // a forward does not have Background
 		c.addLatency(now.Mono - r.Arrived)
 	}
-	c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)
+	if r.Op == core.OpWatch {
+		c.steps.running--
+	} else {
+		c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)
+	}
 	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {
 		c.countAnswer(r.Op, result.Code)

@@ -166,7 +166,7 @@ func (r *request) readsRows() bool { return r.Op == core.OpRange || r.Op == core
 
 func (r *request) rowsTask() task {
 	if r.Op == core.OpWatch {
-		return &following{r: r}
+		return r.watchTask()
 	}
 	return &listing{r: r, options: r.List.Bounded()}
 }

@@ -19,7 +19,7 @@ func (r *request) countVotesAs(kind quorum.Kind) {
 		r.rule.Chosen, r.rule.Least = o.W, config.MinW
 	}
 	// Lists and ranges need their whole quorum, and so do requests whose clients have chosen one.
-	if r.Op == core.OpList || r.Op == core.OpRange || o.R != 0 || o.W != 0 || o.Quorum == core.QuorumStrict || o.Quorum == core.QuorumEach {
+	if r.Op == core.OpList || r.readsRows() || o.R != 0 || o.W != 0 || o.Quorum == core.QuorumStrict || o.Quorum == core.QuorumEach {
 		r.rule.Least = 0
 	}
 }

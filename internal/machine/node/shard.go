@@ -358,6 +358,7 @@ func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
 func (s *Shard) Tick(now core.Now, out *core.Out) {
 	s.coordinator.Tick(now, out)
 	s.replica.ForgetReplaced(now)
+	s.replica.ForgetPrefixes(now)
 	s.handoff.Tick(now, out)
 	for p, ok := s.replica.TakeDirty(); ok; p, ok = s.replica.TakeDirty() {
 		s.antientropy.MarkDirty(p)

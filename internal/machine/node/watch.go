@@ -67,8 +67,17 @@ func (s *Shard) notify(now core.Now, out *core.Out) {
 		}
 		s.notifyOf(now, core.DataPosition(key), out)
 		if core.IsDataKey(key) && core.IsRowRecord(key) {
-			s.notifyOf(now, ring.Hash(core.KeyAt(key).Name()), out)
+			s.notifyOfRow(now, core.KeyAt(key), out)
 		}
+	}
+}
+
+// notifyOfRow ends the leases on the collection of a row, and on the prefixes of its sort key.
+func (s *Shard) notifyOfRow(now core.Now, row core.Key, out *core.Out) {
+	c := row.Collection()
+	s.notifyOf(now, c.Position(), out)
+	for _, prefix := range s.replica.WatchedPrefixes(row) {
+		s.notifyOf(now, c.PrefixTopic(prefix), out)
 	}
 }
 
@@ -142,13 +151,16 @@ func (s *Shard) answerWatcher(now core.Now, n id.Node, m *core.Follow, out *core
 	if !slices.Contains(owners, v.Self) {
 		return nil, 0
 	}
-	if answer, batch = s.replica.Follow(now, m, out); answer == nil || m.Root != (core.TreeHash{}) {
+	if answer, batch = s.replica.Follow(now, m, out); answer == nil || m.Compares() {
 		return answer, batch
 	}
 	for _, owner := range owners {
 		if p, _ := v.Peer(owner); owner == v.Self || p.Status != core.Dead && p.Circuit.State == core.CircuitClosed {
 			answer.Owners++
 		}
+	}
+	if m.ByPrefix && s.replica.KnowsPrefix(m) {
+		topic = m.Collection.PrefixTopic(m.Prefix)
 	}
 	s.leases.add(now, topic, n)
 	return answer, batch

@@ -99,6 +99,12 @@ func (a *arrivals) continues(c core.Collection, at core.Arrival) bool {
 	return i >= 0 && at.Number <= a.last
 }
 
+// resumes reports whether the sender of m can continue here.
+func (a *arrivals) resumes(m *core.Follow) bool {
+	reached := core.Arrival{Run: m.After.Run, Number: max(m.After.Number, m.Reached)}
+	return m.Continues && a.continues(m.Collection, m.After) && (a.continues(m.Collection, reached) || bug.On(bug.StandbyGoesBack))
+}
+
 // arrivalsOf returns the arrivals of a partition. If they are lost, it begins to build the index again.
 func (r *Replica) arrivalsOf(p ring.Partition, out *core.Out) *arrivals {
 	if a := r.rows.arrivals[p]; a != nil {
@@ -122,6 +128,7 @@ func (r *Replica) arrivalsOf(p ring.Partition, out *core.Out) *arrivals {
 func (r *Replica) forgetArrivals(p ring.Partition, out *core.Out) {
 	a := r.arrivalsOf(p, out)
 	*a = arrivals{last: a.last}
+	r.rows.prefixes = prefixLogs{}
 	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowCount), Delete: true}, out)
 	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Delete: true}, out)
 }
@@ -155,6 +162,7 @@ func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out
 		entry := core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), after.arrival), Value: core.ClientKey(dataKey)}
 		out.Writes, r.rows.arrived = append(out.Writes, entry), append(r.rows.arrived, entry)
 		r.useNumber(p, a, out)
+		r.rows.prefixes.note(core.KeyAt(dataKey), entry)
 	case removed && len(before.set.ReadAt(r.due.until).Live()) == 0:
 		r.raiseFloor(p, a, at, before.arrival, out)
 	case removed, before.set.IsEmpty(): // a row has moved to other owners, or was copied from them
@@ -203,24 +211,32 @@ func (r *Replica) resetWatchers(p ring.Partition, out *core.Out) {
 func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *core.Followed, batch uint64) {
 	p := r.hints.partitionAt(m.Collection.Position())
 	a := r.arrivalsOf(p, out)
-	if !r.IsFilled(p) || !r.HasRowIndex(p) {
+	if !r.IsFilled(p) || !r.HasRowIndex(p) || !r.mergeRepairs(m, out) {
 		return nil, 0
 	}
+	r.rows.prefixes.watch(now, m, a.last)
 	answer, a.baseIsNew = &core.Followed{Through: m.After, Full: !r.HasSpace()}, false
 	rows, lists, reset := a.rowsFor(m)
+	resends := len(m.Keys) > 0 && !lists
 	switch root, _ := r.Content(p); {
-	case m.Root != core.TreeHash{}:
+	case m.Compares():
 		// Roots do not show whose data was dropped. This node must not have dropped what the source has yet to report.
 		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextEnd || bug.On(bug.CompareWithoutEnds))
+		answer.Current = answer.Current && root != core.TreeHash{}
+		if !answer.Current && m.Survey != core.NoSurvey {
+			r.survey(now, p, m, answer, out)
+		}
 	case reset:
 		answer.Reset, answer.Through = true, a.latest()
 		r.followList(rows, answer, out)
 	case lists:
 		r.followList(rows, answer, out)
+	case resends:
+		answer.Items = r.namedRows(m, core.MaxListBytes, out)
 	case m.After.Number < a.last:
-		r.followChanges(p, &rows, answer, out)
+		r.followChanges(p, m, answer, out)
 	}
-	if m.Root == (core.TreeHash{}) && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
+	if !m.Compares() && !resends && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
 		answer.Through, answer.Current, answer.NextEnd = a.latest(), true, r.due.ends[int(p)/r.config.Shards]
 		answer.Root, _ = r.Content(p)
 	}
@@ -238,8 +254,11 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 func (a *arrivals) rowsFor(m *core.Follow) (rows core.RowRange, lists, reset bool) {
 	rows = core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
 	switch {
-	case m.Root != core.TreeHash{}:
-	case !m.Continues || a != nil && !a.continues(m.Collection, m.After):
+	case m.Survey == core.SurveyList && len(m.Listed) > 0:
+		return rows.Behind(m.Listed), true, false
+	case m.Compares():
+		return rows, m.Survey == core.SurveyList, false
+	case !m.Continues || a != nil && !a.resumes(m):
 		return rows, true, true
 	case len(m.Listed) > 0:
 		return rows.Behind(m.Listed), true, false
@@ -257,12 +276,14 @@ func (r *Replica) followList(rows core.RowRange, answer *core.Followed, out *cor
 	}
 }
 
-// followChanges adds the rows of a range that have changed after answer.Through, and moves that behind them.
-func (r *Replica) followChanges(p ring.Partition, rows *core.RowRange, answer *core.Followed, out *core.Out) {
-	a, at, limit := r.rows.arrivals[p], uint64(rows.Collection.Position()), followLimit()
-	from, to := core.RowIndexKey(p, core.RowArrival, at, answer.Through.Number+1), core.RowIndexKey(p, core.RowArrival, at, math.MaxUint64)
-	var entries []core.Write
-	next, err := r.store.base.Scan(from, to, limit, func(key, value []byte) bool {
+// entriesAfter returns the next entries of the kind RowArrival for a watcher. They may include rows without its prefix.
+func (r *Replica) entriesAfter(p ring.Partition, m *core.Follow) (entries []core.Write, done bool, err error) {
+	if entries, ok := r.rows.prefixes.after(m); ok {
+		return entries, true, nil
+	}
+	at := uint64(m.Collection.Position())
+	from, to := core.RowIndexKey(p, core.RowArrival, at, m.After.Number+1), core.RowIndexKey(p, core.RowArrival, at, math.MaxUint64)
+	next, err := r.store.base.Scan(from, to, followLimit(), func(key, value []byte) bool {
 		entries = append(entries, core.Write{Key: key, Value: value})
 		return true
 	})
@@ -271,23 +292,30 @@ func (r *Replica) followChanges(p ring.Partition, rows *core.RowRange, answer *c
 			entries = append(entries, e)
 		}
 	}
+	return entries, next == nil, err
+}
+
+// followChanges adds the watched rows that have changed after m.After, and moves answer.Through behind them.
+func (r *Replica) followChanges(p ring.Partition, m *core.Follow, answer *core.Followed, out *core.Out) {
+	rows, limit := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix), followLimit()
+	entries, done, err := r.entriesAfter(p, m)
 	if !r.checkIndex(p, err, out) {
 		return
 	}
-	latest := a.latest() // a lost record raises it
+	latest := r.rows.arrivals[p].latest() // a lost record raises it
 	for _, e := range entries {
 		if limit.Bytes <= 0 {
 			return
 		}
-		_, _, number, _ := core.ParseRowIndexKey(e.Key)
+		number := numberOfEntry(e)
 		answer.Through = core.Arrival{Run: latest.Run, Number: number}
 		if key, err := core.ParseRow(e.Value); err == nil && rows.Has(key) {
-			if rec, _, _, _ := r.load(key.Data(), out); rec.arrival == number { // otherwise it has changed again in this batch
+			if rec, _, _, _ := r.load(key.Data(), out); rec.arrival == number { // otherwise it has changed again
 				answer.Items, limit.Bytes = append(answer.Items, core.Item{Key: key, Set: rec.set}), limit.Bytes-rec.set.Size()
 			}
 		}
 	}
-	if next == nil {
+	if done {
 		answer.Through = latest
 	}
 }

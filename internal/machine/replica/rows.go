@@ -27,6 +27,7 @@ type rowIndex struct {
 	trees    rowTrees
 	arrivals map[ring.Partition]*arrivals // loaded when they are first needed
 	durable  uint64                       // the latest batch that is durable
+	prefixes prefixLogs
 
 	written map[string]int // where out.Writes has the pages and counts of the current batch
 	arrived []core.Write   // its entries of the kind RowArrival, which scans do not find yet

@@ -508,8 +508,20 @@ const (
 	WatchAnyRun Bug = "watch-any-run"
 	// WatchAfterLoss: a watcher continues although rows were copied, moved away or lost.
 	WatchAfterLoss Bug = "watch-after-loss"
-	// KeepOtherSources: a cursor keeps the other owners after an event that they may never get.
+	// KeepOtherSources: a cursor does not note an event that its standbys may never get.
 	KeepOtherSources Bug = "keep-other-sources"
+	// StandbySkipsChange: a comparison moves a standby past a change that the watcher does not have.
+	StandbySkipsChange Bug = "standby-skips-change"
+	// StandbyTrustsSource: a comparison takes a row of the source for that of the watcher, which has not got it yet.
+	StandbyTrustsSource Bug = "standby-trusts-source"
+	// StandbyNotReady: a watcher continues at a standby whose differences its cursor does not name.
+	StandbyNotReady Bug = "standby-not-ready"
+	// StandbyGoesBack: a watcher continues at a standby that has lost changes on which a comparison has relied.
+	StandbyGoesBack Bug = "standby-goes-back"
+	// ListFromOneOwner: the first list of a strict watch has only what its source has.
+	ListFromOneOwner Bug = "list-from-one-owner"
+	// PrefixLogOverflows: the log of a prefix counts as complete after it has dropped a change.
+	PrefixLogOverflows Bug = "prefix-log-overflows"
 	// CompareWithoutEnds: an owner counts as equal to a source although it has dropped more data.
 	CompareWithoutEnds Bug = "compare-without-ends"
 	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.

@@ -281,6 +281,8 @@ func EachKey(m Message, f func(*Key)) {
 	case *Listed:
 		f(&m.Through)
 		each(m.Items)
+	case *Follow:
+		each(m.Repairs)
 	case *Followed:
 		each(m.Items)
 	case *BucketAsk:

@@ -37,6 +37,7 @@ type Options[Context, QuorumMet, Version any] struct {
 	Seen      *Context
 	Report    *QuorumMet // the request sets it when it ends
 	Cursor    *string    // of a list of keys
+	Progress  bool       // of a watch; other requests ignore it
 
 	// Remember gets the context of a read or a change of a counter, set or map that has succeeded. Only sessions set it. Their
 	// changes may have Seen too.

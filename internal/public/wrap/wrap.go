@@ -3,6 +3,7 @@ package wrap
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
@@ -98,9 +99,9 @@ func Entry(key []byte, typ types.Type, fields []types.Field, expires int64) stor
 }
 
 // Events returns the events of a batch of a watch. A row without a type was deleted.
-func Events(reset bool, rows []store.Entry, current bool, owners int) []store.Event {
-	events := make([]store.Event, 0, len(rows)+2)
-	if reset {
+func Events(s contract.WatchState, rows []store.Entry) []store.Event {
+	events := make([]store.Event, 0, len(rows)+3)
+	if s.Reset {
 		events = append(events, store.Event{Kind: store.EventReset})
 	}
 	for _, row := range rows {
@@ -110,8 +111,13 @@ func Events(reset bool, rows []store.Entry, current bool, owners int) []store.Ev
 		}
 		events = append(events, e)
 	}
-	if current {
-		events = append(events, store.Event{Kind: store.EventCurrent, Owners: owners})
+	add := func(kind store.EventKind, applies bool) {
+		if applies {
+			events = append(events, store.Event{Kind: kind, Owners: s.Owners, CutOff: s.CutOff})
+		}
 	}
+	add(store.EventListed, s.Listed)
+	add(store.EventProgress, s.Progress)
+	add(store.EventCurrent, s.Current)
 	return events
 }

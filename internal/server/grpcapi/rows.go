@@ -119,23 +119,26 @@ func rowsOf(rows []rules.Row) []*dynamov1.Row {
 	return out
 }
 
-func watchQueryOf(m *dynamov1.WatchRequest) rules.WatchQuery {
-	return rules.WatchQuery{Collection: string(m.Collection), Prefix: m.Prefix, Cursor: string(m.Cursor), Wait: m.Wait}
+func watchQueryOf(m *dynamov1.WatchRequest) (rules.WatchQuery, error) {
+	quorum, err := quorumOf(m.Quorum)
+	return rules.WatchQuery{Collection: string(m.Collection), Prefix: m.Prefix, Cursor: string(m.Cursor), Wait: m.Wait, R: int(m.R), Quorum: quorum}, err
 }
 
 // watchReplyOf returns a batch without its rows. See protoRows.
 func watchReplyOf(b *rules.Batch) *dynamov1.WatchReply {
-	return &dynamov1.WatchReply{Anew: b.Reset, Current: b.Current, Owners: uint32(b.Owners), Cursor: []byte(b.Cursor)}
+	return &dynamov1.WatchReply{
+		Anew: b.Reset, Listed: b.Listed, Progress: b.Progress, Current: b.Current, Owners: uint32(b.Owners), CutOff: b.CutOff, Cursor: []byte(b.Cursor),
+	}
 }
 
 // Watch serves a watch. No message can say that the owners do not answer, so it ends with the first read that fails.
 func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreamingServer[dynamov1.WatchReply]) error {
 	s, ctx := v.service, stream.Context()
 	defer s.markIdle(s.markBusy(ctx))
-	q := watchQueryOf(m)
+	q, err := watchQueryOf(m)
 	q.Wait = false
 	var waiter *rules.Waiter
-	err := s.check(ctx, s.sessionOf(ctx), pathOf(core.OpWatch), q.Collection)
+	err = cmp.Or(s.check(ctx, s.sessionOf(ctx), pathOf(core.OpWatch), q.Collection), err)
 	if err == nil {
 		waiter, err = s.admitCall(ctx, core.OpWatch, q.Collection)
 	}
@@ -177,7 +180,11 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Range{Range: page}}, result, f)
 		})
 	default:
-		q := watchQueryOf(r.GetWatch())
+		q, err := watchQueryOf(r.GetWatch())
+		if err != nil {
+			c.refuse(refusal(op, err))
+			return
+		}
 		t.runWaiting(ctx, c, q.Collection, func(ctx context.Context) core.Flusher {
 			b, result, err := c.waiter.Next(ctx, s.Limits, q)
 			if f := rowsFailure(op, result, err); f != nil {

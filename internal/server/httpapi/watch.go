@@ -11,12 +11,18 @@ import (
 // watchPrefix is the path before the name of a collection to watch.
 const watchPrefix = "/v1/watch/"
 
+// browserStay is the least time for which an EventSource stays at a node that cannot keep it current.
+const browserStay = 10 * time.Second
+
 // watchJSON is a line of a watch that has no row.
 type watchJSON struct {
 	Reset       bool     `json:"reset,omitempty"`       // drop all rows and the cursor; a list of the present rows follows
+	Listed      bool     `json:"listed,omitempty"`      // that list is complete; needs the parameter progress
+	Progress    bool     `json:"progress,omitempty"`    // further changes follow; needs the parameter progress
 	Current     bool     `json:"current,omitempty"`     // the watcher has all that the followed owner has
-	Cursor      string   `json:"cursor,omitempty"`      // with current; continues the watch at any node
-	Owners      int      `json:"owners,omitempty"`      // with current; how many owners the followed one reaches, with itself
+	Cursor      string   `json:"cursor,omitempty"`      // with listed, progress and current; continues the watch at any node
+	Owners      int      `json:"owners,omitempty"`      // with cursor; how many owners the followed one reaches, with itself
+	CutOff      bool     `json:"cut_off,omitempty"`     // these are no majority, so another node may have newer rows
 	Unavailable bool     `json:"unavailable,omitempty"` // the node tries again
 	Error       *failure `json:"error,omitempty"`       // without unavailable, it is the last line
 }
@@ -29,20 +35,15 @@ type watchStream struct {
 	format  watchFormat
 	waiter  *rules.Waiter
 	begun   bool // the header is sent
+
+	opened   time.Time
+	progress bool // the client knows the lines listed and progress
 }
 
 // watch answers with JSON lines or server-sent events until the client leaves or the node stops.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
-	q := rules.WatchQuery{Collection: collectionIn(r)}
-	err := eachParam(r.URL.RawQuery, []string{"prefix", "cursor"}, "", func(name, value string) error {
-		if name == "prefix" {
-			q.Prefix = []byte(value)
-		} else {
-			q.Cursor = value
-		}
-		return nil
-	})
-	t := &watchStream{Server: s, w: w, control: http.NewResponseController(w), format: watchFormatOf(r.Header)}
+	t := &watchStream{Server: s, w: w, control: http.NewResponseController(w), format: watchFormatOf(r.Header), opened: time.Now()}
+	q, err := t.parse(r)
 	q.Cursor = resumedCursor(r.Header, q.Cursor)
 	if err == nil {
 		t.waiter, err = s.Watches.Admit(rules.WaitingClient{Watches: true, Conn: r, Check: s.accessTo(r, q.Collection), Encoding: t.format})
@@ -60,6 +61,34 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// parse returns the query of a watch, and notes which lines its client wants.
+func (t *watchStream) parse(r *http.Request) (rules.WatchQuery, error) {
+	var p params
+	q := rules.WatchQuery{Collection: collectionIn(r)}
+	t.progress = t.format == eventStream
+	err := eachParam(r.URL.RawQuery, []string{"prefix", "cursor", "progress", "r", "quorum"}, "", func(name, value string) (err error) {
+		switch name {
+		case "prefix":
+			q.Prefix = []byte(value)
+		case "cursor":
+			q.Cursor = value
+		case "progress":
+			t.progress, err = parseFlag(name, value)
+		default:
+			err = t.parseParam(&p, name, value)
+		}
+		return err
+	})
+	q.R, q.Quorum = p.options.R, p.options.Quorum
+	return q, err
+}
+
+// sendsAway reports whether the stream ends when this node cannot keep it current. An EventSource then connects again, and a
+// proxy may choose another node. Other clients decide by themselves.
+func (t *watchStream) sendsAway() bool {
+	return t.format == eventStream && time.Since(t.opened) >= browserStay
+}
+
 // end sends the failure that ends the watch.
 func (t *watchStream) end(r *http.Request, f failure) {
 	// An EventSource connects again when a stream ends, but never after a status other than 200.
@@ -74,16 +103,22 @@ func (t *watchStream) end(r *http.Request, f failure) {
 // send sends a batch, or else why there is none. It reports whether the watch goes on.
 func (t *watchStream) send(b *rules.Batch, result core.Result) bool {
 	if b == nil {
-		return t.write(t.errorLine(failed(core.OpWatch, result), true))
+		return t.write(t.errorLine(failed(core.OpWatch, result), true)) && !t.sendsAway()
 	}
 	var before, after []byte
 	if b.Reset {
 		before = t.format.line(watchJSON{Reset: true})
 	}
-	if b.Current {
-		after = t.format.line(watchJSON{Current: true, Cursor: b.Cursor, Owners: b.Owners})
+	state := watchJSON{Listed: b.Listed, Progress: b.Progress, Cursor: b.Cursor, Owners: b.Owners, CutOff: b.CutOff}
+	if t.progress && (b.Listed || b.Progress) {
+		after = t.format.line(state)
 	}
-	return t.write(before, t.waiter.Encoded(), after)
+	if b.Current {
+		state.Listed, state.Current = false, true
+		after = append(after, t.format.line(state)...)
+	}
+	leaves := b.CutOff && after != nil && t.sendsAway()
+	return t.write(before, t.waiter.Encoded(), after) && !leaves
 }
 
 func (t *watchStream) errorLine(f failure, goesOn bool) []byte {

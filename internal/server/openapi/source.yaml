@@ -260,8 +260,13 @@ paths:
       description: >
         Sends JSON lines without an end. Each is a `Row`, or else a `WatchLine`. First come `reset` and the present rows, then
         `current`, and then each row that changes, is deleted or expires. After a failure, repeat the request at any node with the
-        latest `cursor`, unless a `reset` has followed it.
-      parameters: [prefix, {name: cursor, in: query, description: That of an earlier line with `current`., schema: {type: string}}]
+        latest `cursor`, unless a `reset` has followed it. With a strict quorum, the first rows are those of a strict range.
+      parameters:
+        - prefix
+        - {name: cursor, in: query, description: That of an earlier line., schema: {type: string}}
+        - {name: progress, in: query, description: Also send the lines `listed` and `progress`., schema: {type: boolean}}
+        - r
+        - quorum
       responses:
         <<: *clusterErrors
         200:

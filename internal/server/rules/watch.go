@@ -3,8 +3,7 @@ package rules
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"math"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -14,8 +13,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decode"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -27,8 +24,8 @@ const (
 	stepTimeout = 10 * time.Second
 	// watchPause is the average pause after a read has failed. It is random, because many watchers fail together.
 	watchPause = time.Second
-
-	watchCursorFormat = 1
+	// comparePause is the pause between two pages of a comparison of replicas, for which no client waits.
+	comparePause = 5 * time.Millisecond
 )
 
 // Watches runs the watches of a node's clients, and their reads that wait. It is safe for concurrent use.
@@ -58,15 +55,17 @@ type WatchQuery struct {
 	Prefix     []byte // of the sort keys
 	Cursor     string // of the previous batch; empty: the watch begins with a list
 	Wait       bool   // for up to core.WatchInterval, if nothing has changed
+	// R and Quorum apply to lists. With a sloppy quorum, these come from one replica.
+	R      int
+	Quorum core.Quorum
 }
 
 // Batch has the next states of rows. Several watchers may get the same one, so it must not be changed.
 type Batch struct {
-	Reset, Current bool // as in core.Events
-	Rows           []Row
-	Owners         int
-	Cursor         string
-	Bytes          int // approximate
+	contract.WatchState
+	Rows   []Row
+	Cursor string
+	Bytes  int // approximate
 }
 
 // cursorScope returns what the cursors of a query are valid for.
@@ -74,44 +73,24 @@ func (q *WatchQuery) cursorScope() string {
 	return strconv.Itoa(len(q.Collection)) + ":" + q.Collection + string(q.Prefix)
 }
 
+// request returns the request for one step.
+func (q *WatchQuery) request(w core.Watch) *core.Request {
+	return &core.Request{Op: core.OpWatch, Watch: &w, Options: core.Options{R: q.R, Quorum: q.Quorum}}
+}
+
 // watch checks a query, and returns its first read.
 func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
 	w.Collection, err = l.CollectionOf(q.Collection)
-	if err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0)); err != nil || q.Cursor == "" {
+	err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0), l.Check(q.request(w)))
+	if err != nil || q.Cursor == "" {
 		return core.Watch{Collection: w.Collection, Prefix: q.Prefix}, err
 	}
 	body, ok := contract.DecodeCursor(q.Cursor, q.cursorScope())
-	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil {
+	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil || !isWithin(w.Cursor, string(q.Prefix)) {
 		return w, Invalidf("the cursor is damaged, or belongs to another collection or prefix; use it as it was returned")
 	}
 	w.Prefix = q.Prefix
 	return w, nil
-}
-
-// encodeWatchCursor returns the body of a cursor: its format, the number of sources, for each its node, run and number, and
-// the last listed sort key. The run has 8 bytes, and the other numbers and the lengths are varints.
-func encodeWatchCursor(c core.Cursor) []byte {
-	b := []byte{watchCursorFormat, byte(len(c.Sources))}
-	for _, s := range c.Sources {
-		b = append(binary.AppendUvarint(b, uint64(len(s.Node))), s.Node...)
-		b = binary.AppendUvarint(binary.BigEndian.AppendUint64(b, s.Run), s.Number)
-	}
-	return append(binary.AppendUvarint(b, uint64(len(c.Listed))), c.Listed...)
-}
-
-// decodeWatchCursor is its reverse. A cursor of a newer release is the zero one, which resets its watcher.
-func decodeWatchCursor(body []byte) (c core.Cursor, err error) {
-	d := decode.NewReader(body)
-	if d.Byte("format") > watchCursorFormat {
-		return c, nil
-	}
-	c.Sources = make([]core.Source, d.Uvarint(ring.MaxReplicas))
-	for i := range c.Sources {
-		c.Sources[i].Node = id.Node(d.Bytes(id.MaxNodeBytes))
-		c.Sources[i].Arrival = core.Arrival{Run: d.BigEndian64("run"), Number: d.Uvarint(math.MaxInt64)}
-	}
-	c.Listed = d.Bytes(id.MaxSortKeyBytes)
-	return c, d.End()
 }
 
 // outcome is a batch, or the result of the read that has failed.
@@ -130,13 +109,13 @@ func (w *Watches) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch
 		return nil, core.Result{}, err
 	}
 	o, scope := failedWith(core.CodeTimeout), q.cursorScope()
-	if q.Cursor == "" { // a list that has begun earlier may lack what this client has written
-		o = w.read(ctx, watch, scope, q.Wait)
+	if q.Cursor == "" || len(watch.Cursor.Listed) > 0 { // a list that has begun earlier may lack what this client has written
+		o = w.read(ctx, watch, &q)
 		return o.batch, o.result, nil
 	}
 	select {
-	case shared := <-w.reads.DoChan(q.Cursor+" "+strconv.FormatBool(q.Wait)+scope, func() (any, error) {
-		return w.read(context.WithoutCancel(ctx), watch, scope, q.Wait), nil
+	case shared := <-w.reads.DoChan(fmt.Sprintln(q.Cursor, q.Wait, q.R, q.Quorum, scope), func() (any, error) {
+		return w.read(context.WithoutCancel(ctx), watch, &q), nil
 	}):
 		o = shared.Val.(outcome)
 	case <-ctx.Done():
@@ -145,20 +124,31 @@ func (w *Watches) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch
 }
 
 // read reads until there is something to tell, or the time to wait is over.
-func (w *Watches) read(ctx context.Context, watch core.Watch, scope string, wait bool) outcome {
+func (w *Watches) read(ctx context.Context, watch core.Watch, q *WatchQuery) outcome {
 	interval := time.NewTimer(core.WatchInterval)
 	defer interval.Stop()
 	for !w.isStopping() {
-		changed, cancel := w.subscribe(watch.Collection.Position())
-		r := w.backend.Do(ctx, &core.Request{Op: core.OpWatch, Watch: new(watch)}, stepTimeout)
+		changed, cancelPrefix := w.subscribe(watch.Collection.PrefixTopic(watch.Prefix))
+		anyChanged, cancelAny := w.subscribe(watch.Collection.Position()) // for sources that do not tell prefixes apart
+		cancel := func() {
+			cancelPrefix()
+			cancelAny()
+		}
+		r := w.backend.Do(ctx, q.request(watch), stepTimeout)
 		e := r.Events
-		if r.Code != core.CodeOK || !wait || watch.Idle || e.Listing || !e.Current || len(e.Items) > 0 {
+		if r.Code != core.CodeOK || !q.Wait || watch.Idle || hasNews(e) {
 			cancel()
-			return outcome{batchOf(e, scope), r}
+			return outcome{batchOf(e, q.cursorScope()), r}
 		}
 		watch.Cursor = e.Cursor
+		var nextPage <-chan time.Time
+		if e.Comparing {
+			nextPage = time.After(comparePause)
+		}
 		select {
 		case <-changed:
+		case <-anyChanged:
+		case <-nextPage:
 		case <-interval.C:
 			watch.Idle = true
 		case <-w.stopping:
@@ -169,6 +159,9 @@ func (w *Watches) read(ctx context.Context, watch core.Watch, scope string, wait
 	}
 	return failedWith(core.CodeStopped)
 }
+
+// hasNews reports whether a client should get the result of a step at once.
+func hasNews(e *core.Events) bool { return e.Listing || !e.Current || len(e.Items) > 0 || e.Improved }
 
 func (w *Watches) isStopping() bool {
 	select {
@@ -184,7 +177,11 @@ func batchOf(e *core.Events, scope string) *Batch {
 	if e == nil {
 		return nil
 	}
-	b := &Batch{Reset: e.Reset, Current: e.Current, Owners: e.Owners, Cursor: contract.EncodeCursor(encodeWatchCursor(e.Cursor), scope)}
+	state := contract.WatchState{
+		Reset: e.Reset, Listed: e.Listing && len(e.Cursor.Listed) == 0, Progress: !e.Listing && !e.Current, Current: e.Current,
+		Owners: e.Owners, CutOff: e.CutOff,
+	}
+	b := &Batch{WatchState: state, Cursor: contract.EncodeCursor(encodeWatchCursor(e.Cursor), scope)}
 	now := time.Now().UnixNano()
 	for _, it := range e.Items {
 		if c := contentOf(it.Set, false, now); c.Type != types.None || !e.Listing {

@@ -114,6 +114,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RemoveKeptEarly, bug.FillBesideKept, bug.ReapBesideKept, bug.StopWithKept, bug.ForgetKeptTombstone, bug.SearchBesideKept,
 		bug.CollectionsEarlierRow, bug.CollectionsWithoutIndex, bug.CollectionsEarly,
 		bug.RangeWithoutHints, bug.CarryWithoutIndex, bug.DiscardKeepsIndex, bug.WatchBelowFloor, bug.WatchAnyRun, bug.WatchAfterLoss,
+		bug.StandbySkipsChange, bug.StandbyTrustsSource, bug.StandbyNotReady, bug.StandbyGoesBack, bug.ListFromOneOwner, bug.PrefixLogOverflows,
 		bug.KeepOtherSources, bug.CompareWithoutEnds, bug.LargeRowAsKey,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,

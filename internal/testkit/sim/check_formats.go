@@ -84,7 +84,12 @@ func formatOf(m core.Message) core.Format {
 		}
 	case *core.Slice:
 		return core.FormatSlices
-	case *core.Follow, *core.Lease, *core.Changed:
+	case *core.Follow:
+		if m.ByPrefix || m.Survey != core.NoSurvey || m.Reached != 0 || len(m.Keys)+len(m.Repairs) > 0 {
+			return core.FormatRounds
+		}
+		return core.FormatRows
+	case *core.Lease, *core.Changed:
 		return core.FormatRows
 	case *core.Track, *core.Barrier:
 		return core.FormatRounds

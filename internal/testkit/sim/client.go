@@ -502,7 +502,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 		w.answerCollectionList(p, a.slice, r)
 		return
 	}
-	if withRows && r.Request.Op == core.OpRange {
+	if withRows && (r.Request.Op == core.OpRange || r.Request.Op == core.OpWatch) {
 		w.answerRange(p, a.slice, r)
 		return
 	}

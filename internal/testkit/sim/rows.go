@@ -32,6 +32,9 @@ type RowStats struct {
 	Notices   uint64 // that have woken a watcher
 	Resets    uint64 // of watchers that had a cursor
 	Moves     uint64 // to another source, without a reset
+	Resent    uint64 // moves to a standby with differences
+	Lagging   uint64 // standbys that were made to lag
+	Lists     uint64 // first pages of strict watches, which count as ranges
 	Restarted uint64 // sources that have continued after a restart
 	Checked   uint64 // times that a watcher was compared with its source
 }
@@ -100,6 +103,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		all = append(all, a)
 	}
 	all[0].slice = all
+	watches := r.Op == core.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
@@ -109,15 +113,35 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		if p.up {
 			r.Req, r.Options = core.ReqID(all[0].number), like.options
 			r.Arrived, r.Deadline = w.mono(p), w.mono(p)+like.timeout
+			if watches && w.hasAgreed(core.FormatRounds) {
+				r.Op, r.List, r.Watch = core.OpWatch, nil, &core.Watch{Collection: r.Collection()}
+			}
 			w.input(p, w.shardOf(p, r.Position()), r)
 		}
 	})
 	return all
 }
 
+// pageOf returns the page of a range, or nil. The list of a strict watch must have the same rows as a range.
+func (w *workload) pageOf(reply *core.Reply) (*core.RowRange, *core.Page) {
+	if reply.Request.Op == core.OpRange {
+		return reply.Request.List.Rows, reply.Result.Page
+	}
+	rows, e := &core.RowRange{Collection: reply.Request.Watch.Collection}, reply.Result.Events
+	if e == nil {
+		return rows, nil
+	}
+	w.report.Stats.Rows.Lists++
+	page := &core.Page{Items: e.Items, Done: len(e.Cursor.Listed) == 0}
+	if !page.Done {
+		page.Through = rows.Collection.Row(e.Cursor.Listed)
+	}
+	return rows, page
+}
+
 // answerRange gives the attempt of each key what the page has of it.
 func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
-	rows, page := reply.Request.List.Rows, reply.Result.Page
+	rows, page := w.pageOf(reply)
 	if s := &w.report.Stats.Rows; page != nil {
 		s.Ranges, s.SloppyRanges = s.Ranges+1, s.SloppyRanges+uint64(min(1, reply.Result.Fallbacks))
 		if !page.Done {
@@ -127,7 +151,9 @@ func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
 			w.fail("range", "%v answers a range with rows that are outside of it, or not in order", p.id)
 		}
 	}
-	w.answerRows(p, all, rows, &reply.Result)
+	result := reply.Result
+	result.Page = page
+	w.answerRows(p, all, rows, &result)
 }
 
 // answerRows answers the attempts of some keys with the result of a range.

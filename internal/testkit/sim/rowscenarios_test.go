@@ -30,6 +30,16 @@ func rowScenarios() []coretest.Scenario {
 		{Name: "watch-refilled", Bug: bug.WatchAfterLoss, Run: watchRefilled},
 		{Name: "watch-lost-source", Bug: bug.KeepOtherSources, Run: watchLostSource},
 		{Name: "watch-dropped-elsewhere", Bug: bug.CompareWithoutEnds, Run: watchDroppedElsewhere},
+		{Name: "watch-standby-ahead", Bug: bug.StandbySkipsChange, Run: watchStandbyAhead},
+		{Name: "watch-standby-unread", Bug: bug.StandbyTrustsSource, Run: watchStandbyUnread},
+		{Name: "watch-standby-lags", Bug: bug.StandbyNotReady, Run: watchStandbyLags},
+		{Name: "watch-standby-old-disk", Bug: bug.StandbyGoesBack, Run: watchStandbyOldDisk},
+		{Name: "watch-strict-list", Bug: bug.ListFromOneOwner, Run: watchStrictList},
+		{Name: "watch-busy-prefix", Bug: bug.PrefixLogOverflows, Run: watchBusyPrefix},
+		{Name: "watch-standby-catches-up", Run: watchStandbyCatchesUp},
+		{Name: "watch-standby-in-pages", Run: watchStandbyInPages},
+		{Name: "watch-crowd", Run: watchCrowd},
+		{Name: "watch-rolling-restart", Run: watchRollingRestart},
 		{Name: "range-deleted-beside-put", Run: rangeDeletedBesidePut},
 		{Name: "watch-begins-at-source", Run: watchBeginsAtSource},
 		{Name: "watch-behind-source", Run: watchBehindSource},
@@ -47,13 +57,14 @@ type rowStage struct {
 	watch  core.Watch
 	has    map[string]bool // the sort keys of the watcher's rows
 	resets int
-	value  string // of puts
+	quorum core.Quorum // of the watch
+	value  string      // of puts
 }
 
 func newRowStage(t *testing.T, nodes int) *rowStage {
 	t.Helper()
 	plan := manualPlan(1, nodes).WithRows()
-	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: core.NewCollection(plan.Partitions, "k")}, value: "x"}
+	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: core.NewCollection(plan.Partitions, "k")}, value: "x", quorum: core.QuorumSloppy}
 }
 
 // write puts or deletes a row through a node that does not reach some others. It needs all other owners.
@@ -116,7 +127,7 @@ func differ(who string, got []string, want string) string {
 // step lets the watcher ask a node once, and reports whether it is current.
 func (s *rowStage) step(node int) bool {
 	s.t.Helper()
-	e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch)}).Events
+	e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch), Options: core.Options{Quorum: s.quorum}}).Events
 	if e.Reset {
 		s.has, s.resets = map[string]bool{}, s.resets+1
 	}
@@ -127,7 +138,7 @@ func (s *rowStage) step(node int) bool {
 		}
 	}
 	s.watch.Cursor = e.Cursor
-	return e.Current
+	return e.Current && !e.Comparing
 }
 
 // catchUp lets the watcher ask a node until it is current, and says how its rows differ from some.
@@ -255,7 +266,7 @@ func watchRefilled(t *testing.T) string {
 	return s.catchUp(s.a, "1")
 }
 
-// watchLostSource: A shows a row that only it has, and is lost. B cannot take the event back, so it must reset the watcher.
+// watchLostSource: A shows a row that only it has, and is lost. B must take the event back.
 func watchLostSource(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)

@@ -85,12 +85,37 @@ func (t *watcher) step(idle bool) {
 	}
 	watch := t.watch
 	watch.Idle = idle
+	if t.rng.IntN(20) == 0 {
+		watch.Cursor = t.disturbed(watch.Cursor)
+	}
 	r := &core.Request{Op: core.OpWatch, Watch: &watch, To: watchStep{t, t.turn}, Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
 	w.input(p, w.shardOf(p, r.Position()), r)
 	if t.rng.IntN(10) == 0 {
 		lease := &core.Request{Op: core.OpLease, Key: pick(t.rng, w.history.keys...).stored(), To: watchStep{t, -1}}
 		w.input(p, w.shardOf(p, lease.Position()), lease)
 	}
+}
+
+// disturbed returns a cursor that is as valid as c, and leads to a rare step: a move to a standby, the comparison of a new
+// standby, or more differences than the few short keys of a plan can cause.
+func (t *watcher) disturbed(c core.Cursor) core.Cursor {
+	if len(c.Sources) < 2 || !t.w.hasAgreed(core.FormatRounds) || len(c.Sources[0].Differs) > 0 {
+		return c
+	}
+	c.Sources = slices.Clone(c.Sources)
+	i := 1 + t.rng.IntN(len(c.Sources)-1)
+	switch s, kind := &c.Sources[i], t.rng.IntN(4); {
+	case kind == 0:
+		c.Sources = slices.Delete(c.Sources, i, i+1)
+	case kind == 1 && !s.Lags:
+		s.Lags, s.Since = true, c.Sources[0].Arrival
+		t.w.report.Stats.Rows.Lagging++
+	case s.IsReady():
+		t.w.report.Stats.Rows.Resent += uint64(min(1, len(s.Differs)))
+		c.Sources[0], *s = *s, c.Sources[0]
+		c.Sources = slices.DeleteFunc(c.Sources, func(s core.Source) bool { return s.Lags })
+	}
+	return c
 }
 
 // watchStep gets the answer to one request of a watcher.
@@ -119,7 +144,7 @@ func (t *watcher) planNext(e *core.Events) {
 	switch {
 	case !w.healing && t.rng.IntN(100) == 0:
 		t.after(drawTime(t.rng, pick(t.rng, time.Minute, 2*w.plan.forgetTime())), false)
-	case !e.Current || t.noticed:
+	case !e.Current || e.Comparing || t.noticed:
 		t.after(drawTime(t.rng, 2*w.plan.Latency), false)
 	default:
 		t.after(core.WatchInterval, true)
@@ -188,7 +213,8 @@ func (t *watcher) compare(source *process) {
 // wakeWatchers gives notices to the watchers at a node.
 func (w *workload) wakeWatchers(p *process, topics []ring.Position) {
 	for _, t := range w.watchers {
-		if t.node != p || !slices.Contains(topics, t.watch.Collection.Position()) {
+		c := t.watch.Collection
+		if t.node != p || !slices.Contains(topics, c.Position()) && !slices.Contains(topics, c.PrefixTopic(t.watch.Prefix)) {
 			continue
 		}
 		if t.noticed = true; t.waiting {

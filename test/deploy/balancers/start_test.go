@@ -68,13 +68,19 @@ func startNginx(t *testing.T, addrs []string) *balancer {
 // startHAProxy takes a fourth address as that of a node in another datacentre.
 func startHAProxy(t *testing.T, addrs []string) *balancer {
 	t.Helper()
+	return startHAProxyFor(t, addrs, 5)
+}
+
+// startHAProxyFor starts HAProxy with a limit of watchers.
+func startHAProxyFor(t *testing.T, addrs []string, watchers int) *balancer {
+	t.Helper()
 	b := newBalancer(t)
 	failover := "#>"
 	if len(addrs) > 3 {
 		failover = ""
 	}
 	config := b.configure(t, "haproxy/haproxy.cfg",
-		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", "maxconn 100", "gt 60000", "gt 5",
+		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", fmt.Sprint("maxconn ", watchers+100), "gt 60000", fmt.Sprint("gt ", watchers),
 		"#>", failover, "10.1.0.4:7171", addrs[len(addrs)-1],
 		" port 9090", "", // the main address has /health too
 		"bind :8080", "bind "+b.path("http"),

@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
 from .._errors import DynamoError, UnavailableError
-from .._types import Current, Data, Event, Interrupted, Reset
+from .._types import Checkpoint, Event, Interrupted, Listed, Reset
 from .._wire import Json, Request, Response, event_of
 from .http import Node
 from .system import sleep
@@ -19,6 +19,8 @@ NODE_SHARE = 2 / 3  # of an attempt's time, so that the node can report its time
 MIN_ATTEMPT = 0.05  # a shorter attempt would only hide the previous error
 PROBE_AFTER = 5  # without an answer, a node must answer a probe before it gets an unrepeatable write
 WATCH_SILENCE = 12  # nodes send an event every 5 s
+STAY_STEP = 2  # a watch stays this much longer at a node that is cut off, after each move in vain
+MAX_STAY = 30
 OLD_RELEASE = 60  # how long a node is assumed not to know the parameter context
 
 
@@ -120,31 +122,44 @@ class Cluster:
             request.query["cursor"] = page["cursor"]
             limit = limit and limit - len(entries)
 
-    async def watch(self, path: str, prefix: Data | None, cursor: str | None) -> AsyncGenerator[Event, None]:
+    async def watch(self, request: Request) -> AsyncGenerator[Event, None]:
         """Follows a collection. It also leaves a node whose replica is cut off from most others."""
         failures = 0
-        most_owners = 2
-        moves = 0  # since a replica reached a majority; each other node gets one try
+        most_owners = 1  # nodes of release 0.4 do not say that they are cut off
+        moves = 0  # since a replica reached a majority
+        request.query["progress"] = True
         while True:
             node = self.nodes[0]
-            request = Request("GET", path, {"prefix": prefix or None, "cursor": cursor})
+            stay_until = time.monotonic() + min(moves * STAY_STEP, MAX_STAY)
             try:
                 async with aclosing(self._events(node, request)) as events:
                     async for event in events:
-                        yield event
                         if isinstance(event, Reset):
-                            cursor = None
-                        if not isinstance(event, Current):
+                            request.query["cursor"] = None
+                        if not isinstance(event, Checkpoint):
+                            yield event
                             continue
-                        cursor = event.cursor
+                        if not request.query["cursor"] and not isinstance(event, Listed):  # release 0.4
+                            yield Listed(event.cursor, event.owners)
+                        yield event
+                        request.query["cursor"] = event.cursor
                         failures = 0
                         most_owners = max(most_owners, event.owners)
-                        moves = 0 if 2 * event.owners > most_owners else moves + 1
-                        if 0 < moves < len(self.nodes):
+                        seems_cut_off = not request.query["progress"] and 2 * event.owners <= most_owners
+                        if not event.cut_off and not seems_cut_off:
+                            moves = 0
+                        elif time.monotonic() >= stay_until:
+                            moves += 1
                             break
             except UnavailableError as error:
                 error.may_be_stored = False
                 yield Interrupted(error)
+            except DynamoError as error:
+                if not request.query["progress"] or 'parameter "progress" is unknown' not in str(error):
+                    raise
+                request.query["progress"] = None  # release 0.4
+                continue
+            request.query["progress"] = True
             self._demote(node)
             await sleep(backoff(failures))
             failures += 1

@@ -208,9 +208,17 @@ class Collection(Store):
         for row in self._cluster.pages(request, "rows", limit):
             yield row_of(row)
 
-    def watch(self, *, prefix: Data | None = None, cursor: str | None = None) -> Generator[Event, None, None]:
+    def watch(
+        self,
+        *,
+        prefix: Data | None = None,
+        cursor: str | None = None,
+        quorum: str | None = None,
+        r: int | None = None,
+    ) -> Generator[Event, None, None]:
         """Yields all rows and then their changes. After a failure, it resumes at another node."""
-        return self._cluster.watch(path_of("watch", self._collection), prefix, cursor)
+        query = {"prefix": prefix or None, "cursor": cursor, "quorum": quorum, "r": r}
+        return self._cluster.watch(Request("GET", path_of("watch", self._collection), query))
 
 
 class Client(Store):

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,24 +13,34 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
-// reconnectPause is the time between two attempts to reach a node.
-const reconnectPause = time.Second
+const (
+	// reconnectPause is the time between two attempts to reach a node.
+	reconnectPause = time.Second
+	// watchSilence is the time after which a node counts as frozen. Nodes send a line every 5 s.
+	watchSilence = 12 * time.Second
+	// A watch stays at a node that is cut off for stayStep longer after each move that has not helped, up to maxStay.
+	stayStep, maxStay = 2 * time.Second, 30 * time.Second
+)
 
 // watcher is a run of dynamo watch.
 type watcher struct {
 	request
-	cmd   *cobra.Command
-	query url.Values // with the latest cursor
-	begun bool       // a node has answered
-	said  string     // the latest message about the state of the watch
+	cmd      *cobra.Command
+	progress bool       // --progress
+	query    url.Values // with the latest cursor
+	begun    bool       // a node has answered
+	said     string     // the latest message about the state of the watch
+	stuck    bool       // the latest line says that the node cannot keep the watch current
+	moves    int        // away from such nodes, since one could
 }
 
 // watchLine is a line of a watch, as JSON.
 type watchLine struct {
 	listedRow
-	Reset, Current bool
-	Cursor         string
-	Error          *nodehttp.Failure
+	Reset, Listed, Progress, Current bool
+	CutOff                           bool `json:"cut_off"`
+	Cursor                           string
+	Error                            *nodehttp.Failure
 }
 
 // newWatch returns the command dynamo watch.
@@ -42,9 +53,10 @@ func newWatch() *cobra.Command {
 changes, is deleted or expires, until you press Ctrl-C. That includes rows that
 arrive late, after a network partition. A row may be repeated, or skip values.
 
-If the node fails, the watch goes on at another one of --addr, or when the node
-is back. Where it cannot continue, it says so and prints all rows again. These
-messages go to standard error, so scripts should read --json.`,
+If the node fails, hangs or is cut off from most replicas, the watch goes on at
+another one of --addr, or connects again. Where it cannot continue, it says so
+and prints all rows again. These messages go to standard error, so scripts
+should read --json.`,
 		Example: `  dynamo watch inbox/ada
   dynamo watch devices --prefix eu/ --json`,
 		Args: oneCollection,
@@ -52,8 +64,11 @@ messages go to standard error, so scripts should read --json.`,
 	w.Register(cmd, `print the lines of the node: {"reset":true}, rows as 'dynamo rows' does or with "deleted", and {"current":true,"cursor"}`)
 	cmd.Flags().String("prefix", "", "only sort keys that begin with this text")
 	cmd.Flags().String("cursor", "", "where to go on, from --json of an earlier watch with the same prefix")
+	cmd.Flags().BoolVar(&w.progress, "progress", false, `with --json, also print {"listed":true,"cursor"} after the first rows, and {"progress":true,"cursor"}`)
+	cmd.Flags().String("quorum", "", "strict: the first rows are those of a strict range; sloppy: those of one replica (default: the node's setting)")
+	cmd.Flags().Int("r", 0, "replicas that must answer for the first rows, if the quorum is strict (default: the node's setting)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		w.cmd, w.query = cmd, rangeQuery(cmd)
+		w.cmd, w.query, w.Silence = cmd, rangeQuery(cmd), watchSilence
 		return w.run(args[0])
 	}
 	return cmd
@@ -61,18 +76,30 @@ messages go to standard error, so scripts should read --json.`,
 
 // run watches until it is interrupted, which is no error.
 func (w *watcher) run(collection string) error {
+	w.query.Set("progress", "true")
 	for ctx := w.cmd.Context(); ; {
 		var failed error // of the output
+		leaves, stayUntil := false, time.Now().Add(min(time.Duration(w.moves)*stayStep, maxStay))
 		r := requestOf(w.cmd, http.MethodGet, watchPath, collection, w.query)
 		a, err := w.Lines(ctx, r, func(line []byte) bool {
 			failed = w.take(line)
-			return failed == nil
+			leaves = w.stuck && time.Now().After(stayUntil)
+			return failed == nil && !leaves
 		})
 		switch {
 		case failed != nil || ctx.Err() != nil:
 			return failed
+		case w.query.Has("progress") && strings.Contains(a.Failure().Message, `parameter "progress" is unknown`): // release 0.4
+			w.query.Del("progress")
+			continue
 		case !w.begun || cli.CodeOf(err) == cli.ExitUsage:
 			return w.blameRelease(r, a, err)
+		}
+		w.query.Set("progress", "true")
+		w.Demote()
+		if leaves {
+			w.moves++
+			continue
 		}
 		w.say("The connection is lost. Trying again.")
 		select {
@@ -88,25 +115,39 @@ func (w *watcher) take(text []byte) error {
 	if err := w.Decode(nodehttp.Answer{Body: text}, &line); err != nil {
 		return err
 	}
+	w.stuck = line.CutOff || line.Error != nil
 	switch {
 	case line.Reset:
 		if w.begun || w.query.Has("cursor") {
 			w.say("The watch cannot continue where it was. All present rows follow.")
 		}
 		w.query.Del("cursor")
-	case line.Current:
-		w.query.Set("cursor", line.Cursor)
-		w.say("Up to date. Waiting for changes.")
+	case line.Cursor != "":
+		w.takeCursor(&line)
 	case line.Error != nil:
 		w.say("Trying again: " + line.Error.Message)
 	case !w.JSON:
 		w.begun = true
 		return cli.Write(w.cmd, line.line()+"\n")
 	}
-	if w.begun = true; !w.JSON {
+	w.begun = true
+	if unwanted := (line.Listed || line.Progress) && !w.progress; unwanted || !w.JSON {
 		return nil
 	}
 	return cli.Write(w.cmd, text)
+}
+
+// takeCursor notes the cursor of a line, and says where the watch stands.
+func (w *watcher) takeCursor(line *watchLine) {
+	w.query.Set("cursor", line.Cursor)
+	if line.CutOff {
+		w.say("The node is cut off from most replicas, so changes may be missing. Looking for another one.")
+		return
+	}
+	w.moves = 0
+	if line.Current {
+		w.say("Up to date. Waiting for changes.")
+	}
 }
 
 // say prints a message for people, unless it was the latest one.

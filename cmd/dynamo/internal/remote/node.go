@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -92,6 +93,14 @@ func (n *Node) Lines(ctx context.Context, r *nodehttp.Request, take func(line []
 			return a, err
 		}
 	}
+}
+
+// Demote makes the address in use the last one to try. No request may be under way.
+func (n *Node) Demote() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.Addrs = slices.Concat(n.Addrs[n.chosen+1:], n.Addrs[:n.chosen+1])
+	n.chosen, n.checked = 0, false
 }
 
 // address returns the address for the next request.

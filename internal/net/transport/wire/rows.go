@@ -47,9 +47,10 @@ func rowBitsSize(m core.Message) int {
 func watchSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Follow:
-		return 4*fieldBytes + len(m.Collection.Bytes()) + len(m.Prefix) + len(m.Listed) + treeHashBytes + flagBytes + 3*varintBytes
+		return 4*fieldBytes + len(m.Collection.Bytes()) + len(m.Prefix) + len(m.Listed) + treeHashBytes + 2*flagBytes + 5*varintBytes +
+			sortKeysSize(m.Keys) + itemsSize(m.Repairs)
 	case *core.Followed:
-		return itemsSize(m.Items) + 2*fieldBytes + len(m.Listed) + treeHashBytes + 4*flagBytes + 4*varintBytes
+		return itemsSize(m.Items) + 2*fieldBytes + len(m.Listed) + treeHashBytes + 4*flagBytes + 5*varintBytes + marksSize(m.Marks)
 	case *core.Lease, *core.Changed:
 		return fixedBytes
 	}
@@ -77,11 +78,13 @@ func (c *Encoder) watch(out *dynamov1.Envelope, m core.Message) {
 		out.Message = &dynamov1.Envelope_Follow{Follow: &dynamov1.Follow{
 			Collection: m.Collection.Bytes(), Prefix: m.Prefix, Continues: m.Continues, Run: m.After.Run, Number: m.After.Number,
 			Listed: m.Listed, Root: encodeRoot(m.Root), NextEnd: m.NextEnd,
+			Reached: m.Reached, Keys: encodeSortKeys(m.Keys), Repairs: c.items(m.Repairs), Survey: uint32(m.Survey), ByPrefix: m.ByPrefix,
 		}}
 	case *core.Followed:
 		out.Message = &dynamov1.Envelope_Followed{Followed: &dynamov1.Followed{
 			Items: c.items(m.Items), Anew: m.Reset, Listing: m.Listing, Run: m.Through.Run, Number: m.Through.Number, Listed: m.Listed,
 			Current: m.Current, Root: encodeRoot(m.Root), NextEnd: m.NextEnd, Owners: uint32(m.Owners), Full: m.Full,
+			Marks: encodeMarks(m.Marks), Latest: m.Latest,
 		}}
 	case *core.Lease:
 		out.Message = &dynamov1.Envelope_Lease{Lease: &dynamov1.Lease{Topic: uint64(m.Topic)}}
@@ -111,19 +114,27 @@ func rowRange(in *dynamov1.RowRange, keys uint32) (*core.RowRange, error) {
 func follow(in *dynamov1.Follow) (core.Message, error) {
 	c, err := core.ParseCollection(in.Collection)
 	root, rootErr := rootOf(in.Root)
+	keys, keysErr := each(in.Keys, sortKeyOf)
+	repairs, repairsErr := items(in.Repairs)
+	if in.Survey > uint32(core.SurveyList) {
+		err = fmt.Errorf("the survey %d is unknown", in.Survey)
+	}
 	return &core.Follow{
 		Collection: c, Prefix: bytesOrNil(in.Prefix), Continues: in.Continues, After: core.Arrival{Run: in.Run, Number: in.Number},
 		Listed: bytesOrNil(in.Listed), Root: root, NextEnd: in.NextEnd,
-	}, cmp.Or(err, rootErr, checkBounds(in.Prefix, in.Listed))
+		Reached: in.Reached, Keys: keys, Repairs: repairs, Survey: core.Survey(in.Survey), ByPrefix: in.ByPrefix,
+	}, cmp.Or(err, rootErr, keysErr, repairsErr, checkBounds(in.Prefix, in.Listed))
 }
 
 func followed(in *dynamov1.Followed) (core.Message, error) {
 	all, err := items(in.Items)
 	root, rootErr := rootOf(in.Root)
+	marks, marksErr := each(in.Marks, markOf)
 	return &core.Followed{
 		Items: all, Reset: in.Anew, Listing: in.Listing, Through: core.Arrival{Run: in.Run, Number: in.Number}, Listed: bytesOrNil(in.Listed),
 		Current: in.Current, Root: root, NextEnd: in.NextEnd, Owners: int(min(in.Owners, maxReplicas)), Full: in.Full,
-	}, cmp.Or(err, rootErr, checkBounds(in.Listed))
+		Marks: marks, Latest: in.Latest,
+	}, cmp.Or(err, rootErr, marksErr, checkBounds(in.Listed))
 }
 
 // watchMessage is message for the messages of watches, and then for those of guarded keys.

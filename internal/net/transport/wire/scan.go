@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -15,7 +16,11 @@ const (
 	sliceItems          = 1
 	envelopeListed      = 44
 	listedItems         = 1 // also of a Followed
+	envelopeFollow      = 61
+	followKeys          = 10
+	followRepairs       = 11
 	envelopeFollowed    = 62
+	followedMarks       = 12
 	envelopeScanned     = 55
 	scannedStates       = 2
 	envelopeConfirm     = 35
@@ -57,7 +62,11 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.count(v, pullReplyItems, pullReplyItems)
 		case envelopeSlice:
 			return s.count(v, sliceItems, sliceItems)
-		case envelopeListed, envelopeFollowed:
+		case envelopeFollow:
+			return s.count(v, followKeys, followRepairs)
+		case envelopeFollowed:
+			return cmp.Or(s.count(v, listedItems, listedItems), s.count(v, followedMarks, followedMarks))
+		case envelopeListed:
 			return s.count(v, listedItems, listedItems)
 		case envelopeScanned:
 			return s.count(v, scannedStates, scannedStates)

@@ -1,0 +1,181 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+const (
+	// maxDiffersBytes limits the sort keys that a cursor has for one standby, because cursors travel in URLs. The longest key fits.
+	maxDiffersBytes = 640
+
+	// compareSoon is the number of seconds between comparisons while a standby differs or is missing. compareAgain is the same for
+	// exact standbys, whose floors would otherwise pass the cursor.
+	compareSoon, compareAgain = 1, 60
+	// compareDelay is for how many seconds a comparison waits for a step without events, which it would delay.
+	compareDelay = int64(core.WatchInterval/time.Second) + 1
+)
+
+// nextCursor computes the cursor after one step of a watch.
+type nextCursor struct {
+	watch   *core.Watch
+	before  core.Cursor
+	answer  *core.Followed // of the source
+	others  int            // the number of owners beside the source
+	surveys bool           // as in following
+
+	source core.Source
+	// standbys may have more differences than fit, until finish.
+	standbys []core.Source
+
+	compared   bool // this step has compared the standbys
+	unfinished bool // a comparison has made progress, and has more to do
+}
+
+// sourceIn returns the entry of an owner, or nil.
+func sourceIn(all []core.Source, n id.Node) *core.Source {
+	if i := slices.IndexFunc(all, func(s core.Source) bool { return s.Node == n }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+// readySource returns the entry of an owner at which a cursor can continue, or nil.
+func readySource(c *core.Cursor, n id.Node) *core.Source {
+	if s := sourceIn(c.Sources, n); s != nil && (s.IsReady() || bug.On(bug.StandbyNotReady)) {
+		return s
+	}
+	return nil
+}
+
+func countSources(all []core.Source, is func(*core.Source) bool) (n int) {
+	for i := range all {
+		if is(&all[i]) {
+			n++
+		}
+	}
+	return n
+}
+
+// overflows reports whether a standby has more differences than a cursor can name.
+func overflows(s *core.Source) bool {
+	size := 0
+	for _, key := range s.Differs {
+		size += 1 + len(key)
+	}
+	return size > maxDiffersBytes
+}
+
+// union returns the sort keys of some lists, in order.
+func union(lists ...[]string) []string {
+	all := slices.Concat(lists...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// newNextCursor applies the answer of a source to a cursor. The other owners may never get its rows, so these become
+// differences. A list has no standbys.
+func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node, surveys bool) *nextCursor {
+	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, surveys: surveys, source: core.Source{Node: source, Arrival: m.Through}}
+	old := sourceIn(before.Sources, source)
+	if m.Listing || old == nil {
+		c.before = core.Cursor{}
+		return c
+	}
+	var sent []string
+	for _, it := range m.Items {
+		sent = append(sent, string(it.Key.SortKey()))
+	}
+	c.source.Differs = old.Differs[min(len(sent), len(old.Differs)):]
+	if old.Reached > m.Through.Number {
+		c.source.Reached = old.Reached
+	}
+	moved := source != before.Sources[0].Node
+	for _, s := range before.Sources {
+		if !s.Lags && !bug.On(bug.KeepOtherSources) {
+			s.Differs = union(s.Differs, sent)
+		}
+		// Since is a number of the earlier source. Rows that are sent because they differ have no new numbers.
+		untraceable := s.Lags && moved || overflows(&s) && len(old.Differs) > 0
+		if s.Node != source && slices.Contains(owners, s.Node) && !untraceable && (surveys || s.IsExact()) {
+			c.standbys = append(c.standbys, s)
+		}
+	}
+	return c
+}
+
+// areAll reports whether each other owner is a standby with a property.
+func (c *nextCursor) areAll(is func(*core.Source) bool) bool {
+	return countSources(c.standbys, is) == c.others
+}
+
+// beginComparing reports whether this step compares the other owners with the source.
+func (c *nextCursor) beginComparing(now core.Now) bool {
+	m, late := c.answer, int64(now.Wall/time.Second)-c.before.CompareAt
+	switch {
+	case len(m.Listed) > 0 || len(c.source.Differs) > 0: // the watcher does not have the rows of its source yet
+	case !c.surveys:
+		again := c.boundary(now, compareAgain)-int64(now.Wall/time.Second) <= compareDelay
+		c.compared = c.watch.Idle && m.Current && m.Root != core.TreeHash{} && (again || len(c.standbys)+1 < m.Owners)
+	case countSources(c.standbys, overflows) > 0, c.watch.Idle && !c.areAll((*core.Source).IsExact):
+		c.compared = true
+	case len(m.Items) == 0 || !c.areAll((*core.Source).IsReady):
+		c.compared = late >= 0
+	default:
+		c.compared = late >= compareDelay
+	}
+	return c.compared
+}
+
+// boundary returns the next Unix second at which an interval ends. It is the same for all watchers of a prefix, so that their
+// cursors become equal and they can share their steps.
+func (c *nextCursor) boundary(now core.Now, seconds int64) int64 {
+	at, offset := int64(now.Wall/time.Second), int64(c.watch.Collection.PrefixTopic(c.watch.Prefix)%compareAgain)
+	return at + seconds - (at+offset)%seconds
+}
+
+// drop removes a standby.
+func (c *nextCursor) drop(n id.Node) {
+	c.standbys = slices.DeleteFunc(c.standbys, func(s core.Source) bool { return s.Node == n })
+}
+
+// keep adds or replaces a standby.
+func (c *nextCursor) keep(s core.Source) {
+	c.drop(s.Node)
+	c.standbys = append(c.standbys, s)
+}
+
+// finish adds the cursor to the events. A standby with too many differences begins to lag.
+func (c *nextCursor) finish(now core.Now, e *core.Events) {
+	for i := range c.standbys {
+		if s := &c.standbys[i]; overflows(s) && !s.Lags {
+			s.Differs = sourceIn(c.before.Sources, s.Node).Differs
+			s.Lags, s.Since = true, sourceIn(c.before.Sources, c.source.Node).Arrival
+			c.unfinished = true // the writes were probably on their way
+		}
+	}
+	slices.SortFunc(c.standbys, func(a, b core.Source) int { return cmp.Compare(a.Node, b.Node) })
+	e.Cursor = core.Cursor{Sources: append([]core.Source{c.source}, c.standbys...), Listed: c.answer.Listed, CompareAt: c.compareAt(now)}
+	e.Comparing = c.unfinished
+	e.Improved = countSources(e.Cursor.Sources, (*core.Source).IsReady) > countSources(c.before.Sources, (*core.Source).IsReady)
+}
+
+// compareAt returns when the standbys are compared next.
+func (c *nextCursor) compareAt(now core.Now) int64 {
+	if !c.surveys || c.others == 0 || c.unfinished {
+		return 0
+	}
+	at := c.boundary(now, compareSoon)
+	if c.areAll((*core.Source).IsExact) {
+		at = c.boundary(now, compareAgain)
+	}
+	if c.compared {
+		return at
+	}
+	return min(at, c.before.CompareAt)
+}
