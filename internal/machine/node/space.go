@@ -30,13 +30,16 @@ func newGauge(o *Options) gauge {
 func (g *gauge) measure(m core.SpaceReport) {
 	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need})
 	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards}
+	_, full := g.space.Thresholds()
+	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && m.Left/2 <= full
 	if next.Allowance > ampleSpace {
 		next.Allowance = core.UnlimitedSpace
 	}
-	if g.current != nil && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace && next.State == g.current.State {
+	sameState := g.current != nil && next.State == g.current.State && next.NearlyFull == g.current.NearlyFull
+	if sameState && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace {
 		return
 	}
-	if g.current != nil && next.State == core.SpaceFull && g.current.State == core.SpaceFull {
+	if sameState && next.State == core.SpaceFull {
 		return
 	}
 	g.measurements++

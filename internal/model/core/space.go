@@ -37,6 +37,8 @@ const UnlimitedSpace = ^uint64(0)
 // Space tells a shard how much it may store.
 type Space struct {
 	State SpaceState
+	// NearlyFull is set if the space is low, and at most twice that at which the node is full.
+	NearlyFull bool
 	// Allowance is the number of bytes that the shard may store until the next measurement, or
 	// UnlimitedSpace.
 	Allowance uint64

@@ -107,15 +107,15 @@ func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *versi
 	h.noteEvicted(p, k, set, isMinted)
 }
 
-// noteEvicted marks the writes whose content a record lacks for one of the documented reasons: the node has been low on space, or
+// noteEvicted marks the writes whose content a record lacks for one of the documented reasons: the node is nearly full, or
 // a write has left as many hidden lives as a key keeps.
 func (h *history) noteEvicted(p *process, k *keyHistory, set *version.Siblings, isMinted bool) {
 	if !set.Hides() {
 		return
 	}
-	isLow := p.view.Space != nil && p.view.Space.State != core.SpacePlenty
+	nearlyFull := p.view.Space != nil && p.view.Space.NearlyFull
 	for _, v := range set.Versions {
-		if at, known := k.At(v.Dot); known && v.Dropped && v.Kind == version.Part && isLow {
+		if at, known := k.At(v.Dot); known && v.Dropped && v.Kind == version.Part && nearlyFull {
 			k.mints[at].write.evicted = true
 		}
 	}
