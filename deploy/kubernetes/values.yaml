@@ -49,7 +49,7 @@ storage:
 # not ask whether other nodes are down.
 updateStrategy: OnDelete
 
-# Time for a node to stop. It needs stop-delay, 5 s for its clients, and the time to close its
+# Time for a node to stop. It needs stop-delay, 15 s for its clients, and the time to close its
 # storage.
 terminationGracePeriodSeconds: 120
 

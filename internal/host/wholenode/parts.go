@@ -316,7 +316,7 @@ func (p *Parts) announceStop() {
 		}
 	}
 	p.Mux.StopAccepting()
-	p.watches.Stop()
+	p.watches.Dismiss(p.Runtime.Done())
 	if hadClients {
 		close(p.leaving)
 		p.Peers.GRPC.Leave()

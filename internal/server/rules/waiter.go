@@ -107,9 +107,10 @@ func (w *Watches) Stats() WaiterStats {
 // Waiter is a watch or a waiting read that has a slot. Only one goroutine at a time may use it.
 type Waiter struct {
 	*Watches
-	client WaitingClient
-	held   int64         // bytes of waiters.own
-	answer *sharedAnswer // the latest one; nil if that is not shared
+	client    WaitingClient
+	dismissed <-chan struct{} // see Watches.Dismiss
+	held      int64           // bytes of waiters.own
+	answer    *sharedAnswer   // the latest one; nil if that is not shared
 }
 
 // Admit gives a client a slot, or returns a *Refused. The caller must close the waiter once, after it has sent the last answer.
@@ -121,7 +122,7 @@ func (w *Watches) Admit(c WaitingClient) (*Waiter, error) {
 		return nil, err
 	}
 	w.waiters.count(&c, 1)
-	return &Waiter{Watches: w, client: c}, nil
+	return &Waiter{Watches: w, client: c, dismissed: w.groups.choose()}, nil
 }
 
 // Close releases the slot and the memory.

@@ -178,3 +178,31 @@ func TestLimitsOfWaiters(t *testing.T) {
 		}
 	}
 }
+
+func TestManyWatchersAreDismissedInTurn(t *testing.T) {
+	withWaiters(t, func(t *testing.T, _ *oneRow, w *Watches, _ func() *Waiter) {
+		const watchers = 1000
+		var gone atomic.Int64
+		var running sync.WaitGroup
+		for range watchers {
+			one, err := w.Admit(WaitingClient{Watches: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			running.Go(func() {
+				<-one.dismissed
+				gone.Add(1)
+				one.Close()
+			})
+		}
+		running.Go(func() { w.Dismiss(nil) })
+		<-time.After(watchers * dismissPause / 2)
+		if n := gone.Load(); n < watchers/4 || n > watchers*3/4 {
+			t.Errorf("%d of %d watchers have left after half of the time", n, watchers)
+		}
+		running.Wait()
+		if !w.isStopping() {
+			t.Error("the watches are not stopped")
+		}
+	})
+}

@@ -35,6 +35,7 @@ type Watches struct {
 	waiters   *waiters
 	reads     singleflight.Group // watchers with the same cursor share their next batch
 	stopping  <-chan struct{}
+	groups    dismissal
 	// Stop ends all watches with CodeStopped. It is idempotent.
 	Stop func()
 }
@@ -44,7 +45,7 @@ type Watches struct {
 func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func()), connections int) *Watches {
 	stopping := make(chan struct{})
 	return &Watches{
-		backend: b, subscribe: subscribe, waiters: newWaiters(connections), stopping: stopping,
+		backend: b, subscribe: subscribe, waiters: newWaiters(connections), stopping: stopping, groups: newDismissal(),
 		Stop: sync.OnceFunc(func() { close(stopping) }),
 	}
 }
@@ -103,7 +104,7 @@ func failedWith(code core.Code) outcome { return outcome{result: core.NotExecute
 
 // nextBatch returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
 // returns a *Refused.
-func (w *Watches) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
+func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
 	watch, err := q.watch(l)
 	if err != nil {
 		return nil, core.Result{}, err
@@ -118,6 +119,8 @@ func (w *Watches) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch
 		return w.read(context.WithoutCancel(ctx), watch, &q), nil
 	}):
 		o = shared.Val.(outcome)
+	case <-w.dismissed:
+		o = failedWith(core.CodeStopped)
 	case <-ctx.Done():
 	}
 	return o.batch, o.result, nil
