@@ -103,7 +103,7 @@ func (n *Node) send(ctx context.Context, r *request) (core.Result, error) {
 	}
 	waiter, err := watches.Admit(rules.WaitingClient{})
 	if err != nil {
-		return core.NotExecuted(core.CodeOverloaded), nil //nolint:nilerr // the error is for a node that does not run
+		return core.NotExecuted(core.CodeOverloaded), nil
 	}
 	defer waiter.Close()
 	result, err := waiter.Await(ctx, &r.Request, rules.WaitWhile(r.wait.Tag, r.wait.For), func(q *core.Request) core.Result {

@@ -91,7 +91,7 @@ func (s rowSource) NextEvents(ctx context.Context, prefix, cursor string, wait b
 	r.via = s.detours.nodeFor(*r.Collection)
 	reply, err := s.do(ctx, r)
 	if reply.GetWatch().GetCutOff() || reply.GetFailure().GetReason() == dynamov1.Reason_REASON_QUORUM {
-		s.seekDetour(r)
+		s.seekDetour(r) //nolint:contextcheck // the search outlives this request
 	}
 	if err != nil {
 		return nil, "", err

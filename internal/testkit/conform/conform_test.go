@@ -40,7 +40,7 @@ func TestFaults(t *testing.T) {
 		{"PUT /v1/kv/k?new=1", "", 204, "", "", "the query parameter new is not declared"},
 		{"PUT /v1/kv/k?w=many", "", 204, "", "", "want integer"},
 		{"PUT /v1/kv/", "", 204, "", "", "minLength"},
-		{"POST /v1/leave", "", 200, "", `{}`, "node is missing"},
+		{"POST /v1/replace?with=n2", "", 200, "", `{}`, "node is missing"},
 		{"POST /v1/batch", `{"requests":[{"op":"new"}]}`, 200, "", `{"results":[` + invalid + `]}`, ""},
 		{"POST /v1/batch", `{"requests":[{"op":"new"}]}`, 200, "", `{"results":[{}]}`, "must be one of"},
 		{"POST /v1/sets/k", "", 200, "", `{}`, "the request has no body"},

@@ -25,6 +25,7 @@ func TestAvailabilityIsJudgedBesideFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newPlaces(t)
 			tt.fault.For, s.plan.MinW = time.Minute, 0
+			s.plan.Fsync = 0 // a slow fsync would explain the failure
 			s.inject(tt.fault)
 			s.hold = func(*core.Envelope) time.Duration { return core.Never }
 			o := s.eu.put(s.world, s.key, nil, false)

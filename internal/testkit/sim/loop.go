@@ -316,7 +316,7 @@ func (w *world) startFsync(p *process) {
 // fsyncTime draws the duration of an fsync. A few take much longer, as on real disks.
 func (w *world) fsyncTime(p *process) time.Duration {
 	d := w.plan.Fsync/2 + time.Duration(w.rng.ExpFloat64()*float64(w.plan.Fsync)/2)
-	if w.rng.IntN(200) == 0 {
+	if w.rng.IntN(200) == 0 && w.plan.Fsync > 0 {
 		d += drawTime(w.rng, 200*time.Millisecond)
 	}
 	if p.slowDisk > 0 {

@@ -143,7 +143,7 @@ func watchBusyPrefix(t *testing.T) string {
 	s := newRowStage(t, 3)
 	s.watch.Prefix = []byte("1")
 	s.follow(s.a, "", false)
-	for _, row := range strings.Fields("10 2 11 11 11 11 11 11 11 11") {
+	for row := range strings.FieldsSeq("10 2 11 11 11 11 11 11 11 11") {
 		if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k/" + row, Value: "x"}); code != core.CodeOK {
 			t.Fatalf("the put ends with %v", code)
 		}
