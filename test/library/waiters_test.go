@@ -73,8 +73,8 @@ func TestManyWatchesOfOneClient(t *testing.T) {
 		var all sync.WaitGroup
 		for range watches {
 			all.Go(func() {
-				for e := range c.Watch(ctx, "") {
-					if e.Kind == store.EventRow && len(e.Row.Values[0].Data) == size {
+				for e, err := range c.Watch(ctx, "") {
+					if err == nil && e.Kind == store.EventRow && len(e.Row.Values[0].Data) == size {
 						return
 					}
 				}
@@ -212,8 +212,8 @@ func TestWaitersLoseTheirRights(t *testing.T) {
 		}
 	})
 	all.Go(func() {
-		for e := range c.Collection("k").Watch(ctx, "") {
-			if e.Kind == store.EventRow {
+		for e, err := range c.Collection("k").Watch(ctx, "") {
+			if err == nil && e.Kind == store.EventRow {
 				t.Error("a watch gets the row")
 			}
 		}
