@@ -589,6 +589,14 @@ func (w *watched) join() {
 	}
 }
 
+// evictions lets a counter expire more often than it keeps hidden lives.
+func (w *watched) evictions() {
+	for range 2*types.KeptLives + 2 {
+		w.want(core.CodeOK, w.do(0, core.OpUpdate, "window", core.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
+		w.pass(2*time.Second, time.Second)
+	}
+}
+
 // forgetting deletes keys, writes a long clock, and cancels a round of forgetting.
 func (w *watched) forgetting() {
 	ends := time.Now().Add(time.Minute).UnixNano()
@@ -782,6 +790,8 @@ func excuses() map[string]string {
 		"dynamo_certificate_end_time_seconds":        "dynamo.TestRenewedCertificates",
 		"dynamo_certificate_files_unusable":          "dynamo.TestRenewedCertificates",
 		"dynamo_client_certificate_end_time_seconds": "dynamo.TestExpiringClientCertificate",
+		"dynamo_datacentre_leaving":                  "cluster.TestDrainDatacentre",
+		"dynamo_expired_evicted_for_space_total":     "forget.TestNearlyFullNodeEvicts",
 		"dynamo_forgetting_overdue_seconds":          "metrics.TestOverdue",
 		"dynamo_forgetting_paused":                   "metrics.TestOverdue",
 		"dynamo_users_file_unusable":                 "dynamo.TestUnusableFileOfUsers",
@@ -871,7 +881,7 @@ func TestEveryMetricMoves(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){
 			w.healthy, w.unreachable, w.dead, w.stale, w.refill, w.disks, w.limits, w.alarms, w.invalidGossip, w.stall,
-			w.guarded, w.join, w.forgetting, w.stops,
+			w.guarded, w.join, w.forgetting, w.evictions, w.stops,
 		} {
 			scenario()
 		}

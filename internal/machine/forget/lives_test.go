@@ -108,3 +108,21 @@ func TestExpiredSetWithTombstoneIsRemoved(t *testing.T) {
 	c.run(removalTime)
 	c.expect("after the second round", "---")
 }
+
+// While a dead member blocks the rounds, only a nearly full node drops hidden members.
+func TestNearlyFullNodeEvicts(t *testing.T) {
+	c := newCluster(t)
+	c.other.down = true
+	c.changeAtOwners(&types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("tea")}}}, time.Minute)
+	for i, m := range c.owners {
+		m.replica.SetSpace(&core.Space{State: core.SpaceLow, NearlyFull: i == 0, Allowance: core.UnlimitedSpace, Measurement: 1})
+	}
+	c.view()
+	c.run(removalTime)
+	for i, m := range c.owners {
+		kept, evicted := len(c.read(m).Live()), int(m.replica.Evictions().ForSpace)
+		if kept != min(i, 1) || evicted != 1-kept {
+			t.Errorf("owner %d has %d members, and counts %d evictions", i, kept, evicted)
+		}
+	}
+}

@@ -72,6 +72,11 @@ func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	for i := range p.view.Peers {
 		at.members |= 1 << peerIndex(p.view.Peers[i].ID)
 	}
+	for i := 0; i < len(p.view.Sites) && a.operation.isEach(); i++ { // a removed node is no peer, but an owner until its layout has ended
+		for _, l := range p.view.Sites[i].Layouts.Live {
+			at.members |= bitsOf(l.Owners(at.partition))
+		}
+	}
 	nodes := slices.Concat([]*process{p}, slices.Collect(c.membersIn(at.owners)), c.nodes)
 	at.working = c.trouble.working(nodes, a.began, func(d delay) bool { return d.machine == core.MachineCoordinator && d.partition == at.partition })
 	return at
