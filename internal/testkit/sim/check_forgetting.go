@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -27,6 +28,14 @@ func (c forgetChecker) replicaChanged(p *process, k *keyHistory, set version.Sib
 	old := p.latest[k.index]
 	if !set.Clock.Dominates(old.Clock) {
 		c.checkPruned(p, k, old, set)
+	}
+	if old.Hides() && set.Clock.Equal(old.Clock) {
+		expired, _ := types.Removable(old, int64(epoch+c.now))
+		for _, v := range old.Versions {
+			if at, known := k.At(v.Dot); known && expired.Covers(v.Dot) && !hasDot(set, v.Dot) {
+				k.removedLives.Add(at)
+			}
+		}
 	}
 	hasNew := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return !k.isForgotten(v.Dot) })
 	if k.reaped && old.IsEmpty() && !hasNew {

@@ -63,7 +63,7 @@ func (c replicaChecker) checkKey(all []siteLayout, k *keyHistory, copies []owner
 		c.checkQuorums(l, k, here)
 	}
 	got, ok := c.finalReads[k.index] // its versions may have been forgotten since
-	if ok && !got.Minus(k.forgotten).Equal(shown.Minus(k.forgotten)) {
+	if ok && !got.Minus(k.forgotten).Minus(k.removedLives).Equal(shown.Minus(k.forgotten).Minus(k.removedLives)) {
 		c.fail("convergence", "a get of %s from all owners returns other versions than they have", k.key)
 	}
 }

@@ -61,6 +61,8 @@ type keyHistory struct {
 	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
 	lost, notRestored, reverted audit.Set
 
+	removedLives audit.Set // the mints of expired lives that a removal round has taken from a key that stays
+
 	mixed *mixedKey // nil: clients use only some commands
 
 	contexts    [8]*clientContext // the latest contexts that clients got, as a ring buffer
