@@ -116,6 +116,8 @@ func (c *goCall) addOption(name, value string) (err error) {
 		var seen *store.Context
 		seen, err = store.ParseContext(value)
 		o = store.WithSeen(seen)
+	case "progress":
+		o = store.WithProgress()
 	case "r":
 		o = store.WithR(int(number(value)))
 	case "w":

@@ -35,6 +35,9 @@ func beside(ctx context.Context, d driver, q *request, wait func() (answer, erro
 	return []answer{a}, errors.Join(err, <-written)
 }
 
+// endOfList stands for the event that ends the first list of a watch.
+func endOfList() answer { return answer{key: "listed"} }
+
 func (c *goCall) rows(ctx context.Context) (all []answer) {
 	rows, o := c.store.Collection(c.key), c.options
 	if c.op == "rows" {
@@ -47,6 +50,9 @@ func (c *goCall) rows(ctx context.Context) (all []answer) {
 	for e, err := range rows.Watch(ctx, o["prefix"], c.with...) {
 		if e.Kind == store.EventCurrent {
 			break
+		}
+		if e.Kind == store.EventListed {
+			return append(all, endOfList())
 		}
 		if e.Kind != store.EventReset {
 			all = append(all, withError(answerOfEntry(&e.Row), err))
@@ -81,11 +87,17 @@ func (d httpDriver) rows(ctx context.Context, c *httpCall) (all []answer, err er
 	}
 	defer func() { _ = response.Body.Close() }() // after reading only
 	for lines := json.NewDecoder(response.Body); lines.More(); {
-		var line document
+		var line struct {
+			document
+			Listed bool `json:"listed"`
+		}
 		if err := lines.Decode(&line); err != nil || line.Current {
 			return all, err
 		}
-		for _, row := range append(line.Rows, line) {
+		if line.Listed {
+			return append(all, endOfList()), nil
+		}
+		for _, row := range append(line.Rows, line.document) {
 			if a := row.answer(); a.key != "" || a.code != "" {
 				all = append(all, a)
 			}

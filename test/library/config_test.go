@@ -90,6 +90,8 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"MonitorAddr", func(c *dynamo.Config) { c.MonitorAddr = ":http" }, []string{`":http"`, "between 0 and 65535"}},
 		{"Zone", func(c *dynamo.Config) { c.Zone = strings.Repeat("z", 65) }, []string{"64 bytes"}},
 		{"Zone", func(c *dynamo.Config) { c.Zone = "\xff" }, []string{"UTF-8"}},
+		{"RedisConditions", func(c *dynamo.Config) { c.RedisConditions = "on" }, []string{"local"}},
+		{"MoveFrom", func(c *dynamo.Config) { c.MoveFrom = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = "\xff" }, []string{"UTF-8"}},
 		{"Tracing.SampleRatio", func(c *dynamo.Config) { c.Tracing.SampleRatio = 1.5 }, []string{"Tracing.SampleRatio is 1.5", "between 0 and 1"}},

@@ -131,6 +131,7 @@ func checkProto(t *testing.T, drawn []*operation) {
 	others = append(others, guardedNames()...)
 	others = append(others, // TestRows has these; a wait repeats a get
 		"Rows.Do", "Rows.Range", "Rows.Watch", "collection", "from", "to", "reverse", "wait",
+		"Collections.List", "Collections.Count", "Collections.Delete", // a count reads ranges
 		"get", "put", "delete", "fields", "update", "get_expiry", "set_expiry")
 	check := func(name string) {
 		uses := used[name]
