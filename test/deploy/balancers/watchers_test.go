@@ -101,6 +101,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+//nolint:contextcheck // a request that has begun must end after the stop, or it would count as failed
 func (c *crowd) startWriters() (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var running sync.WaitGroup
