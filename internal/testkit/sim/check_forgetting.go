@@ -34,6 +34,7 @@ func (c forgetChecker) replicaChanged(p *process, k *keyHistory, set version.Sib
 		for _, v := range old.Versions {
 			if at, known := k.At(v.Dot); known && expired.Covers(v.Dot) && !hasDot(set, v.Dot) {
 				k.removedLives.Add(at)
+				k.livesRemovedAt = c.now
 			}
 		}
 	}
@@ -124,13 +125,13 @@ func (c forgetChecker) checkReplacedGone(p *process, k *keyHistory, set version.
 
 // checkForgotten checks a key whose owners have long been equal. A deleted key must be gone,
 // and any other key must not have many unused clock entries. Entries may go in several steps,
-// each of which takes another forgetTime.
+// each of which takes another forgetTime. The removal of hidden lives is such a step.
 func (c forgetChecker) checkForgotten(k *keyHistory, deleted bool) {
 	for p := range c.members() {
 		switch set := p.latest[k.index]; {
 		case deleted && !set.IsEmpty():
 			c.fail("forgetting", "%v still has %s, although all owners have long had the same tombstone: %v", p.id, k.key, set.Clock)
-		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.PruneClockEntries && c.now-k.pruned > c.plan.forgetTime():
+		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.PruneClockEntries && c.now-max(k.pruned, k.livesRemovedAt) > c.plan.forgetTime():
 			c.fail("forgetting", "%v still has unused clock entries of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
 		}
 	}

@@ -61,7 +61,8 @@ type keyHistory struct {
 	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
 	lost, notRestored, reverted audit.Set
 
-	removedLives audit.Set // the mints of expired lives that a removal round has taken from a key that stays
+	removedLives   audit.Set // the mints of expired lives that a removal round has taken from a key that stays
+	livesRemovedAt time.Duration
 
 	mixed *mixedKey // nil: clients use only some commands
 
