@@ -426,6 +426,7 @@ const (
 	Refusal_REFUSAL_STORAGE_FULL Refusal = 9
 	Refusal_REFUSAL_LATE         Refusal = 10 // only for a Forward with begin_by
 	Refusal_REFUSAL_NO_ROWS      Refusal = 11 // only for a List with rows, and a Follow
+	Refusal_REFUSAL_DIFFERENCE   Refusal = 12 // only for an Apply or a Relay with whole
 )
 
 // Enum value maps for Refusal.
@@ -443,6 +444,7 @@ var (
 		9:  "REFUSAL_STORAGE_FULL",
 		10: "REFUSAL_LATE",
 		11: "REFUSAL_NO_ROWS",
+		12: "REFUSAL_DIFFERENCE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":  0,
@@ -457,6 +459,7 @@ var (
 		"REFUSAL_STORAGE_FULL": 9,
 		"REFUSAL_LATE":         10,
 		"REFUSAL_NO_ROWS":      11,
+		"REFUSAL_DIFFERENCE":   12,
 	}
 )
 
@@ -2246,9 +2249,11 @@ func (x *Changed) GetTopic() uint64 {
 
 // Relay gives a sibling set to an owner in another site, which passes it on to the other owners there.
 type Relay struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Set           []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Set   []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	// Whole is the same as in Apply.
+	Whole         uint64 `protobuf:"fixed64,3,opt,name=whole,proto3" json:"whole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2295,6 +2300,13 @@ func (x *Relay) GetSet() []byte {
 		return x.Set
 	}
 	return nil
+}
+
+func (x *Relay) GetWhole() uint64 {
+	if x != nil {
+		return x.Whole
+	}
+	return 0
 }
 
 // Relayed says that each owner in the site has the set, or that its delivery is certain.
@@ -2932,7 +2944,10 @@ type Apply struct {
 	Set   []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
 	// Compare asks for a ReadReply instead of Applied if the replica had anything that the set lacks. It has the
 	// replica's set from before the merge.
-	Compare       bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
+	Compare bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
+	// Whole is 0 unless the set has only the difference that a write has made. Then it is the digest of the whole set, which the
+	// receiver's merge must have. It needs format 16.
+	Whole         uint64 `protobuf:"fixed64,4,opt,name=whole,proto3" json:"whole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2986,6 +3001,13 @@ func (x *Apply) GetCompare() bool {
 		return x.Compare
 	}
 	return false
+}
+
+func (x *Apply) GetWhole() uint64 {
+	if x != nil {
+		return x.Whole
+	}
+	return 0
 }
 
 // Applied says that durable state covers the sibling set.
@@ -6695,8 +6717,10 @@ type Options struct {
 	// Expires is the time at which the value ends, in nanoseconds since 1970. 0 means never.
 	Expires int64 `protobuf:"fixed64,6,opt,name=expires,proto3" json:"expires,omitempty"`
 	// Previous asks for the siblings that an overwrite replaces. They are in the set of the result.
-	Previous      bool   `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`
-	Repeat        Repeat `protobuf:"varint,8,opt,name=repeat,proto3,enum=dynamo.v1.Repeat" json:"repeat,omitempty"`
+	Previous bool   `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`
+	Repeat   Repeat `protobuf:"varint,8,opt,name=repeat,proto3,enum=dynamo.v1.Repeat" json:"repeat,omitempty"`
+	// If_exists asks to write nothing if a quorum has only tombstones of the key.
+	IfExists      bool `protobuf:"varint,9,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6785,6 +6809,13 @@ func (x *Options) GetRepeat() Repeat {
 		return x.Repeat
 	}
 	return Repeat_REPEAT_UNSPECIFIED
+}
+
+func (x *Options) GetIfExists() bool {
+	if x != nil {
+		return x.IfExists
+	}
+	return false
 }
 
 // Result is the result of a request.
@@ -7026,10 +7057,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05Lease\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\x06R\x05topic\"\x1f\n" +
 	"\aChanged\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\x06R\x05topic\"+\n" +
+	"\x05topic\x18\x01 \x01(\x06R\x05topic\"A\n" +
 	"\x05Relay\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\fR\x03set\"\t\n" +
+	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
+	"\x05whole\x18\x03 \x01(\x06R\x05whole\"\t\n" +
 	"\aRelayed\"i\n" +
 	"\vTreeCompare\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
@@ -7071,11 +7103,12 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05pause\x18\x03 \x01(\x03R\x05pause\"/\n" +
 	"\aKeyHash\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"E\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"[\n" +
 	"\x05Apply\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x18\n" +
-	"\acompare\x18\x03 \x01(\bR\acompare\"9\n" +
+	"\acompare\x18\x03 \x01(\bR\acompare\x12\x14\n" +
+	"\x05whole\x18\x04 \x01(\x06R\x05whole\"9\n" +
 	"\aApplied\x12\x1a\n" +
 	"\bunfilled\x18\x01 \x01(\bR\bunfilled\x12\x12\n" +
 	"\x04rate\x18\x02 \x01(\x03R\x04rate\"@\n" +
@@ -7369,7 +7402,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"incomplete\x18\x06 \x01(\rR\n" +
 	"incomplete\x12\x1b\n" +
 	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12\x12\n" +
-	"\x04kept\x18\b \x01(\rR\x04kept\"\xea\x01\n" +
+	"\x04kept\x18\b \x01(\rR\x04kept\"\x87\x02\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +
@@ -7378,7 +7411,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bwrite_id\x18\x05 \x01(\fR\awriteId\x12\x18\n" +
 	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\"\xf5\x01\n" +
+	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\x12\x1b\n" +
+	"\tif_exists\x18\t \x01(\bR\bifExists\"\xf5\x01\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +
@@ -7445,7 +7479,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13OUTCOME_NOT_WRITTEN\x10\x01\x12\x13\n" +
 	"\x0fOUTCOME_WRITTEN\x10\x02\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x03*\x8e\x02\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x03*\xa6\x02\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREFUSAL_STALE\x10\x01\x12\x12\n" +
@@ -7459,7 +7493,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x14REFUSAL_STORAGE_FULL\x10\t\x12\x10\n" +
 	"\fREFUSAL_LATE\x10\n" +
 	"\x12\x13\n" +
-	"\x0fREFUSAL_NO_ROWS\x10\v*I\n" +
+	"\x0fREFUSAL_NO_ROWS\x10\v\x12\x16\n" +
+	"\x12REFUSAL_DIFFERENCE\x10\f*I\n" +
 	"\x06Repeat\x12\x16\n" +
 	"\x12REPEAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REPEAT_UNANSWERED\x10\x01\x12\x10\n" +

@@ -2051,6 +2051,12 @@ func (m *Relay) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Whole != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Whole))
+		i--
+		dAtA[i] = 0x19
+	}
 	if len(m.Set) > 0 {
 		i -= len(m.Set)
 		copy(dAtA[i:], m.Set)
@@ -2720,6 +2726,12 @@ func (m *Apply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Whole != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Whole))
+		i--
+		dAtA[i] = 0x21
 	}
 	if m.Compare {
 		i--
@@ -5960,6 +5972,16 @@ func (m *Options) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IfExists {
+		i--
+		if m.IfExists {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Repeat != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Repeat))
 		i--
@@ -7079,6 +7101,9 @@ func (m *Relay) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Whole != 0 {
+		n += 9
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -7331,6 +7356,9 @@ func (m *Apply) SizeVT() (n int) {
 	}
 	if m.Compare {
 		n += 2
+	}
+	if m.Whole != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8625,6 +8653,9 @@ func (m *Options) SizeVT() (n int) {
 	}
 	if m.Repeat != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Repeat))
+	}
+	if m.IfExists {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12523,6 +12554,16 @@ func (m *Relay) UnmarshalVT(dAtA []byte) error {
 				m.Set = []byte{}
 			}
 			iNdEx = postIndex
+		case 3:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Whole", wireType)
+			}
+			m.Whole = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Whole = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -14276,6 +14317,16 @@ func (m *Apply) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Compare = bool(v != 0)
+		case 4:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Whole", wireType)
+			}
+			m.Whole = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Whole = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -22319,6 +22370,26 @@ func (m *Options) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IfExists", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IfExists = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -77,6 +77,8 @@ type peer struct {
 	comparing bool
 	// repaired is set once the peer was sent what a read has found.
 	repaired bool
+	// needsWhole is set once the peer has refused the difference of a write.
+	needsWhole bool
 	// forward is the latest try to have the peer execute a write.
 	forward try
 

@@ -46,6 +46,8 @@ type Local interface {
 	MintNew(w core.LocalWrite) (version.Siblings, core.Code)
 	// Apply merges a set into the replica, which is durable after the batch, or says why not.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
+	// Complete returns the whole set of a message that may have only a difference, unless this replica differs from the sender's.
+	Complete(key core.Key, set version.Siblings, digest uint64, out *core.Out) (whole version.Siblings, ok bool)
 	// HasSpace reports whether this node accepts what takes disk space.
 	HasSpace() bool
 	// IsFilled reports whether this disk has copied a partition.
@@ -100,7 +102,8 @@ type Config struct {
 	ProbeShare float64
 	// RepairBytes is the memory that read repair may use after the answers, in all shards together; 0: there is none.
 	RepairBytes uint64
-	// DigestBytes is the size from which a read sends the digest of this node's set, so that owners need not send an equal one; 0: the default.
+	// DigestBytes is the size from which a read sends the digest of this node's set, so that owners need not send an equal one.
+	// From this size on, a change also sends only its difference. 0 means the default.
 	DigestBytes int
 }
 
@@ -144,6 +147,7 @@ type Coordinator struct {
 	// queue has the requests that wait for the limiter, and unagreed those that wait until the members agree on a format.
 	queue, unagreed queue
 	clock           ownClock
+	increments      increments
 
 	turns    turns
 	executed executions
@@ -186,6 +190,7 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		caller:     peercall.New(c.Retry, rng),
 		view:       &core.View{Self: s.Self},
 		executed:   executions{byKey: make(map[executionKey]*execution)},
+		increments: increments{parts: make(map[*core.Request][]*core.Request)},
 		comparing:  make(map[ring.Position]int),
 		clocks:     make(remoteclock.Peers),
 		full:       make(map[id.Node]time.Duration),
@@ -238,7 +243,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.timers.due())
+	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.increments.due(), c.timers.due())
 	return at, at != core.Never
 }
 
@@ -249,6 +254,7 @@ func (c *Coordinator) Tick(now core.Now, out *core.Out) {
 		r.wake(now, out)
 	}
 	c.admitQueued(now, out)
+	c.beginIncrements(now, out)
 	c.beginBulk(now, out)
 	c.beginSteps(now, out)
 }

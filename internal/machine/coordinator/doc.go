@@ -48,9 +48,11 @@
 //	fallbacks.go, choice.go   whom to ask next
 //	findings.go               what reads have found
 //	bulk.go                   the background slots of lists and restores
+//	difference.go             what other owners get of a change
 //
 // execute.go has the receiving end of forwarded writes, overwrite.go says how an overwrite learns what it has missed, and
-// unfinished.go how a get waits for that. The files in testdata show requests step by step.
+// unfinished.go how a get waits for that. combine.go makes one request of the increments that arrive together. The files in testdata
+// show requests step by step.
 //
 // # Layout changes
 //
@@ -134,6 +136,8 @@
 //     fallbacks, and counting both live layouts would double the cost.
 //   - A request that has begun continues if its client disconnects. A minted version must reach the
 //     owners anyway. To cancel reads, the hot path would need a map from clients to requests.
+//   - Increments are combined before they begin. If they only shared their read and their messages, each would still mint a version, and
+//     the other owners would have to learn its write ID. They wait for no earlier request, so a single client is not delayed.
 //   - Probes are extra reads, for which no client waits. If one client request in a hundred went to
 //     a slow owner, the p99.9 would be as bad as without a choice. Round trips of gossip do not
 //     include disks and shards.

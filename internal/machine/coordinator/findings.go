@@ -133,6 +133,11 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.found.merged = r.found.merged.Drop(int64(now.Wall - core.MaxClockError))
 	}
+	if r.Options.IfExists {
+		if result, skipped := r.skipIfMissing(now, t); skipped {
+			return finishWith(result)
+		}
+	}
 	if r.Op != core.OpGet {
 		return r.writeAfterRead(quorum.Won)
 	}
@@ -140,6 +145,25 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 		r.answer(now, r.resultOfGet(now, t), out)
 	}
 	return then(repair)
+}
+
+// skipIfMissing returns the result of a write with Options.IfExists that must not go on. Expired content counts as existing,
+// because another node may have extended it. A repeated write goes on, because the tombstone may be its own and need more votes.
+func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Result, skipped bool) {
+	found := r.found.merged
+	if bug.On(bug.SkipByOwnCopy) {
+		found = r.found.own
+	}
+	if code := r.c.readClockCode(now, found, true); code != core.CodeOK {
+		return core.NotExecuted(code), true
+	}
+	isRepeated := r.repeat() != core.NoRepeat && !bug.On(bug.SkipRepeated)
+	if isRepeated || slices.ContainsFunc(found.Versions, func(v version.Version) bool { return !v.Tombstone }) {
+		return result, false
+	}
+	result = t.Result(core.CodeNotFound, core.NotWritten)
+	result.Context = r.found.merged.Clock
+	return result, true
 }
 
 // hasEnough reports whether a request may succeed with these votes.

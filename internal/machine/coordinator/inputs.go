@@ -42,6 +42,10 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	r.trace.replied(now, p, answer, out)
 	m, refused := e.Msg.(*core.Refused)
+	if refused && m.Why == core.RefusedDifference {
+		r.sendWhole(now, r.calls.owner(e.From), out)
+		return
+	}
 	if !refused && r.isStaleVote(e) {
 		m, refused = &core.Refused{Why: core.RefusedStale}, true
 	}

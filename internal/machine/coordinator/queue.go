@@ -31,10 +31,18 @@ func (q *queue) due() time.Duration {
 
 // Submit takes a client's request: it begins, waits or is refused.
 func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
-	if q.Op == core.OpWatch {
+	switch {
+	case q.Op == core.OpWatch:
 		c.submitStep(now, q, out)
-		return
+	case mayCombine(q):
+		c.increments.waiting = append(c.increments.waiting, q)
+	default:
+		c.submit(now, q, out)
 	}
+}
+
+// submit asks the limiter what happens to a request.
+func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
 	switch c.limiter.Admit(now.Mono, c.running(), len(c.queue.waiting)) {
 	case admission.Begin:
 		c.admit(now, q, out)
@@ -61,16 +69,24 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 		c.awaitClock(now, q, out)
 	case may != core.CodeOK:
 		c.refuseRequest(q, may, out)
-	case q.Client != nil && !q.Client.Begins():
-		// The client has given up. The reply lets its receiver forget the request.
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
-	default:
+	case !hasGivenUp(q, out):
 		if r := c.prepare(now, q); r != nil {
 			r.run(now, then(route), out)
 		} else {
 			c.refuseRequest(q, core.CodeOverloaded, out)
 		}
 	}
+}
+
+// hasGivenUp asks the client of a request that is about to begin whether it still waits. If not, a reply lets its receiver
+// forget the request. A client is asked only once.
+func hasGivenUp(q *core.Request, out *core.Out) bool {
+	if q.Client == nil || q.Client.Begins() {
+		q.Client = nil
+		return false
+	}
+	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
+	return true
 }
 
 // isOfOtherCluster reports whether a row got its position before this node joined a cluster with other partitions.
@@ -170,27 +186,34 @@ func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) 
 
 // refuseRequest answers a client's request that is not begun.
 func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.Out) {
-	c.counters.Requests[q.Op][code]++
-	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(code)})
+	c.answerClient(q, core.NotExecuted(code), out)
+}
+
+// allWaiting returns the lists of the requests that have not begun.
+func (c *Coordinator) allWaiting() [6][]*core.Request {
+	return [...][]*core.Request{c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
 }
 
 // Abandon answers all clients that wait, since the node stops.
 func (c *Coordinator) Abandon(out *core.Out) {
-	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting) {
-		c.refuseRequest(q, core.CodeStopped, out)
+	for _, waiting := range c.allWaiting() {
+		for _, q := range waiting {
+			c.refuseRequest(q, core.CodeStopped, out)
+		}
 	}
 	for _, r := range c.slots {
 		if r.isRunning() && !r.replied && r.from == nil {
-			out.Replies = append(out.Replies, core.Reply{
-				Request: r.Request, Result: core.Result{Code: core.CodeStopped, Outcome: core.Unknown},
-			})
+			c.answerClient(r.Request, core.Result{Code: core.CodeStopped, Outcome: core.Unknown}, out)
 		}
 	}
 }
 
 // HasClients reports whether a client of this node waits for an answer.
 func (c *Coordinator) HasClients() bool {
-	queued := len(c.queue.waiting) + len(c.unagreed.waiting) + len(c.clock.uncompared.waiting) + len(c.bulk.waiting) + len(c.steps.waiting)
+	queued := 0
+	for _, waiting := range c.allWaiting() {
+		queued += len(waiting)
+	}
 	return queued > 0 || slices.ContainsFunc(c.slots, func(r *request) bool { return r.isRunning() && !r.replied && r.from == nil })
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // A write goes to each other site once. One owner there gets it, and passes it on to the other owners of its site.
@@ -25,25 +24,25 @@ type relaying struct {
 	put core.Request
 	// site is the name under which hints for the other site are stored.
 	site id.Node
-	set  version.Siblings
+	replication
 	// inHints is set if the write is in this node's hints, and not in its replica.
 	inHints bool
 }
 
 // relay sends the set that a request has written to all other sites.
-func (c *Coordinator) relay(now core.Now, from *request, set version.Siblings, out *core.Out) {
+func (c *Coordinator) relay(now core.Now, from *request, written *replication, out *core.Out) {
 	if from.each {
 		return // the owners there are asked as those here
 	}
 	for i := range c.view.Sites {
 		if s := &c.view.Sites[i]; !c.view.Fills(s) {
-			c.relayTo(now, from, set, s, out)
+			c.relayTo(now, from, written, s, out)
 		}
 	}
 }
 
 // relayTo sends a set to one site. If that is not possible now, the site gets a marker instead.
-func (c *Coordinator) relayTo(now core.Now, from *request, set version.Siblings, s *core.Site, out *core.Out) {
+func (c *Coordinator) relayTo(now core.Now, from *request, written *replication, s *core.Site, out *core.Out) {
 	owners := c.reachableIn(s, from.partition)
 	var r *request
 	if len(owners) > 0 && c.background <= maxBackground {
@@ -58,7 +57,7 @@ func (c *Coordinator) relayTo(now core.Now, from *request, set version.Siblings,
 	r.calls.peers = append(r.calls.peers, owners...)
 	limit := min(time.Duration(len(owners)*relayTime)*r.calls.longestTimeout(), id.MaxMessageAge)
 	put := core.Request{Op: core.OpPut, Key: from.Key, Deadline: now.Mono + limit}
-	r.runInBackground(now, &relaying{r: r, put: put, site: s.Owner, set: set, inHints: from.standsIn}, from.partition, out)
+	r.runInBackground(now, &relaying{r: r, put: put, site: s.Owner, replication: *written, inHints: from.standsIn}, from.partition, out)
 }
 
 // reachableIn returns the owners of a partition in another site that can be reached, the fastest first. They are those
@@ -78,8 +77,9 @@ func (t *relaying) begin(core.Now, *core.Out) outcome {
 	return then(settle)
 }
 
-func (t *relaying) message(core.Now, *peer) (core.Message, int) {
-	return &core.Relay{Key: t.put.Key, Set: t.set}, t.set.Size()
+func (t *relaying) message(_ core.Now, p *peer) (core.Message, int) {
+	set, whole := t.forOwner(p)
+	return &core.Relay{Key: t.put.Key, Set: set, Whole: whole}, t.set.Size()
 }
 
 func (t *relaying) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

@@ -187,8 +187,8 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	if len(r.forwards.executors) > 0 && result.Outcome == core.NotWritten {
 		result.Outcome = core.Unknown
 	}
-	if result.Outcome == core.Unknown && (result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong) {
-		// These codes say that nothing was written.
+	saysNotWritten := result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong || result.Code == core.CodeNotFound
+	if result.Outcome == core.Unknown && saysNotWritten {
 		result.Code, result.Required = core.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
 	r.noteReplied()
@@ -203,8 +203,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	}
 	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {
-		c.countAnswer(r.Op, result.Code)
-		out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
+		c.answerClient(r.Request, result, out)
 		return
 	}
 	r.answerForward(now, result, out)

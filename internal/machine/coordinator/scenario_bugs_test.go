@@ -54,6 +54,10 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"pending-write", bug.CompareOnlyRead, playFile},
 		{"transaction-twice", bug.CountAgain, playFile},
 		{"counted-twice", bug.CountAgain, playFile},
+		{"hidden-overflow", bug.CombineAnySign, hiddenOverflow},
+		{"context-of-another", bug.CombineAnyContext, contextOfAnother},
+		{"delete-missed", bug.SkipByOwnCopy, deleteMissed},
+		{"delete-repeated", bug.SkipRepeated, deleteRepeated},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			bug.Set(s.bug)

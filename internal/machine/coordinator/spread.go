@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // spreading passes a write of another site on to the owners of this one.
@@ -19,7 +18,7 @@ type spreading struct {
 	from *core.Envelope
 	// put stands in for the request of a client.
 	put core.Request
-	set version.Siblings
+	replication
 	// batch is the batch after which the set is durable at this node.
 	batch uint64
 }
@@ -34,19 +33,25 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, core.RefusedNotOwner, out)
 		return
 	}
+	set, ok := c.local.Complete(m.Key, m.Set, m.Whole, out)
+	if !ok {
+		c.refuse(now, e, core.RefusedDifference, out)
+		return
+	}
 	r := c.newRequest()
 	if r == nil {
 		c.refuse(now, e, core.RefusedOverloaded, out)
 		return
 	}
-	batch, why := c.local.Apply(m.Key, m.Set, out)
+	batch, why := c.local.Apply(m.Key, set, out)
 	if why != 0 {
 		c.free = append(c.free, r.id.Slot())
 		c.refuse(now, e, why, out)
 		return
 	}
 	put := core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
-	r.runInBackground(now, &spreading{r: r, from: e, put: put, set: m.Set, batch: batch}, partition, out)
+	written := replication{set: set, difference: m.Set, digest: m.Whole}
+	r.runInBackground(now, &spreading{r: r, from: e, put: put, replication: written, batch: batch}, partition, out)
 }
 
 func (s *spreading) begin(now core.Now, out *core.Out) outcome {
@@ -83,8 +88,9 @@ func (s *spreading) askOwners(now core.Now, out *core.Out) {
 	}
 }
 
-func (s *spreading) message(core.Now, *peer) (core.Message, int) {
-	return &core.Apply{Key: s.put.Key, Set: s.set}, s.set.Size()
+func (s *spreading) message(_ core.Now, p *peer) (core.Message, int) {
+	set, whole := s.forOwner(p)
+	return &core.Apply{Key: s.put.Key, Set: set, Whole: whole}, s.set.Size()
 }
 
 func (s *spreading) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

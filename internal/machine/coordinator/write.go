@@ -20,8 +20,7 @@ type writing struct {
 	// read says how the read before the write has ended. It is Undecided if there was none.
 	read quorum.Verdict
 
-	// set is the sibling set that every owner is to have.
-	set version.Siblings
+	replication
 	// stamp is the stamp of the view in which the version was minted.
 	stamp core.Stamp
 	// repeated is set if the version is that of an earlier execution of the write.
@@ -128,7 +127,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
 	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
 	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
-	w.set, w.context, w.number, w.stamp = res.Set, res.Context, res.Number, r.c.view.Stamp()
+	w.replication, w.context, w.number, w.stamp = r.replicationOf(&res), res.Context, res.Number, r.c.view.Stamp()
 	if r.Options.Previous {
 		w.previous = res.Previous
 	}
@@ -139,7 +138,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r.awaitOwn(res.Batch)
 	r.trace.awaitOwn(now, "write", r.own.State, out)
 	w.askOwners(now, out)
-	r.c.relay(now, r, w.set, out)
+	r.c.relay(now, r, &w.replication, out)
 	return then(settle)
 }
 
@@ -174,7 +173,8 @@ func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
 	if p.For != "" {
 		return &core.Hint{Key: w.r.Key, Set: w.set, Owner: p.For}, w.set.Size()
 	}
-	return &core.Apply{Key: w.r.Key, Set: w.set, Compare: w.compared.open}, w.set.Size()
+	set, whole := w.forOwner(p)
+	return &core.Apply{Key: w.r.Key, Set: set, Whole: whole, Compare: w.compared.open}, w.set.Size()
 }
 
 func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

@@ -262,7 +262,12 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 		s.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return
 	}
-	had, batch, why := s.replica.Merge(m.Key, m.Set, out)
+	set, ok := s.replica.Complete(m.Key, m.Set, m.Whole, out)
+	if !ok {
+		s.reply(now, e, &core.Refused{Why: core.RefusedDifference}, 0, out)
+		return
+	}
+	had, batch, why := s.replica.Merge(m.Key, set, out)
 	switch {
 	case out.Failed != nil:
 	case why != 0:

@@ -84,6 +84,9 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 	for _, c := range copies {
 		dataKey := c.Key.Data()
 		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
+		if !bug.On(bug.MissingOutlivesIngest) {
+			r.store.missing.remove(dataKey)
+		}
 		r.updateTree(dataKey, record{}, record{set: c.Set}, out)
 		r.updateDue(dataKey, version.Siblings{}, c.Set, out)
 		r.updateRows(dataKey, record{}, record{set: c.Set}, out)

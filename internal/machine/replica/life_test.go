@@ -24,6 +24,7 @@ func lifeScenarios() []coretest.Scenario {
 		{Name: "new-life", Bug: bug.OneLife, Run: newLife},
 		{Name: "end-stays", Bug: bug.ReplaceEnds, Run: endStays},
 		{Name: "later-end-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterEndUnheard},
+		{Name: "end-without-value", Bug: bug.DifferenceUnchecked, Run: endWithoutValue},
 		{Name: "ended-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: endedByLoneClock},
 	}, hiddenScenarios()...)
 }
@@ -127,6 +128,30 @@ func (o *owner) differs(at int64, want string) string {
 	}
 	if text := strings.Join(got, " "); text != want {
 		return fmt.Sprintf("at %d the key is %q, want %q. ", at, text, want)
+	}
+	return ""
+}
+
+// A sends B only the new end of a value. B may store it only while it has the data of that value.
+func endWithoutValue(t *testing.T) string {
+	a, b := twoOwners(t)
+	b.set("x", 100)
+	isStored := func() bool {
+		before := b.read()
+		after := b.expire(200)
+		_, ok := a.Complete(newKey("k"), after.Since(before), core.DigestOf(after), &a.out)
+		return ok
+	}
+	if isStored() {
+		return "A votes for the end of a value that it has missed"
+	}
+	if a.apply(b.read()); !isStored() {
+		return "A refuses the end of a value that it has"
+	}
+	a.apply(b.read())
+	a.commit()
+	if a.drop(200); isStored() {
+		return "A votes for the end of a value whose data it has dropped"
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ type overlay struct {
 	// batch is the number of the batch that will contain the next write.
 	batch   uint64
 	cache   cache
+	missing missingKeys
 	pending []pendingWrite // writes, in the order of their batches
 	sealed  bool           // this batch has an ingest, whose records neither the cache nor the engine has yet
 }
@@ -39,8 +40,14 @@ func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error
 	if e := o.cache.get(key); e != nil {
 		return e.record, !e.deleted, e.batch, nil
 	}
+	if o.missing.has(key) {
+		return record{}, false, 0, nil
+	}
 	b, err := o.base.Get(key)
 	if err == core.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is, and this is the hot path
+		if o.cache.limit > 0 {
+			o.missing.add(key)
+		}
 		return record{}, false, 0, nil
 	}
 	if err != nil {
@@ -76,6 +83,7 @@ func (o *overlay) track(key []byte, w cacheEntry) {
 	if o.watch != nil {
 		o.watch.Changed(core.DataPosition(key), w.record.set)
 	}
+	o.missing.remove(key)
 	o.pending = append(o.pending, pendingWrite{batch: w.batch, index: o.cache.setPending(key, w)})
 }
 

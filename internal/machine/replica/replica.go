@@ -143,6 +143,17 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 	return rec.set, batch, why
 }
 
+// Complete returns the whole set of a message that may have only a difference; see core.Apply. ok is false if the replica
+// lacks the rest, or has more.
+func (r *Replica) Complete(key core.Key, set version.Siblings, digest uint64, out *core.Out) (whole version.Siblings, ok bool) {
+	if digest == 0 {
+		return set, true
+	}
+	stored, _ := r.Read(key, out)
+	whole, err := version.Merge(stored, set)
+	return whole, err == nil && (core.DigestOf(whole) == digest || bug.On(bug.DifferenceUnchecked))
+}
+
 // merge merges a set into the record that a key has. batch makes that record durable.
 func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
 	set = set.Without(r.dropped(key))
@@ -244,7 +255,8 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	r.putEncoded(dataKey, before, rec, value, out)
 	result.Batch = r.pendingBatch()
 	// Other owners may miss what an update without an effect has found.
-	if w.Update == nil || result.Set.IsEmpty() || rec.set.Size() <= WholeSetBytes {
+	result.Partial = w.Update != nil && !result.Set.IsEmpty() && rec.set.Size() > WholeSetBytes
+	if !result.Partial {
 		result.Set = rec.set
 	}
 	return result

@@ -24,10 +24,25 @@ func scenarios() []coretest.Scenario {
 		{Name: "context-not-joined", Bug: bug.ContextNotJoined, Run: contextNotJoined},
 		{Name: "overwrite-context", Bug: bug.OverwriteOwnDot, Run: overwriteContext},
 		{Name: "lost-observed-read", Bug: bug.ReadUndurable, Run: lostObservedRead},
+		{Name: "missing-then-ingested", Bug: bug.MissingOutlivesIngest, Run: missingThenIngested},
 	}
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }
+
+// A reads a key that it lacks, and then copies it in an ingest.
+func missingThenIngested(t *testing.T) string {
+	h := newHarness(t)
+	h.Replica = New(Config{Self: "a", Start: 1, Shards: 1, CacheBytes: 1 << 20}, h.store)
+	h.read()
+	h.StoreCopies([]core.Copy{h.Prepare(core.Item{Key: newKey("k"), Set: setOf("b", "x")})}, 0, &h.out)
+	h.store.Commit(h.out.Ingest)
+	h.commit()
+	if h.read().IsEmpty() {
+		return "A answers without the key that it has copied"
+	}
+	return ""
+}
 
 // F stores a hint for two owners. One acknowledges it, and F mints again. With a record
 // for each owner, F would use a counter twice.

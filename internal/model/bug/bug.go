@@ -524,6 +524,18 @@ const (
 	PrefixLogOverflows Bug = "prefix-log-overflows"
 	// CompareWithoutEnds: an owner counts as equal to a source although it has dropped more data.
 	CompareWithoutEnds Bug = "compare-without-ends"
+	// MissingOutlivesIngest: a replica remembers a key as missing although it has ingested its record.
+	MissingOutlivesIngest Bug = "missing-outlives-ingest"
+	// DifferenceUnchecked: an owner stores the difference of a write without comparing the digest of the result.
+	DifferenceUnchecked Bug = "difference-unchecked"
+	// SkipByOwnCopy: a write with IfExists is skipped if the coordinator's own replica lacks the key.
+	SkipByOwnCopy Bug = "skip-by-own-copy"
+	// SkipRepeated: a repeated write with IfExists is skipped, although its first execution may have deleted the key.
+	SkipRepeated Bug = "skip-repeated"
+	// CombineAnySign: increments and decrements are combined, so that their sum hides an overflow.
+	CombineAnySign Bug = "combine-any-sign"
+	// CombineAnyContext: an increment is combined with others although this node lacks what its client has seen.
+	CombineAnyContext Bug = "combine-any-context"
 	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.
 	GuardedWrongClock Bug = "guarded-wrong-clock"
 )

@@ -50,6 +50,9 @@ const (
 	// FormatRounds adds removal rounds, barriers and drains, layouts that limit fallbacks, and the order of the amounts that a share carries.
 	FormatRounds Format = 15
 
+	// FormatDifferences adds Apply and Relay with only the difference that a write has made.
+	FormatDifferences Format = 16
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatRounds
+	FormatNewest = FormatDifferences
 )

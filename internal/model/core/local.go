@@ -84,6 +84,8 @@ type LocalResult struct {
 	// Set is what the coordinator replicates: the replica's sibling set after the write, or only the changed part
 	// of a large set or map.
 	Set version.Siblings
+	// Partial is set if Set has only the changed part.
+	Partial bool
 	// Number is the result of an Update.
 	Number int64
 	// Found is as in Result.

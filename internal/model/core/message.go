@@ -71,6 +71,9 @@ type (
 		// Compare asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
 		// replica's set from before the merge. Older releases ignore this.
 		Compare bool
+		// Whole is 0 unless Set has only the difference that a write has made. Then it is the DigestOf the whole set, and
+		// the receiver answers RefusedDifference unless its merge has this digest. It needs FormatDifferences.
+		Whole uint64
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct {
@@ -99,8 +102,9 @@ type (
 	// Relay gives a sibling set to an owner in another site. The receiver merges it, and passes it on to the other
 	// owners there. It may be repeated. Reply: Relayed.
 	Relay struct {
-		Key Key
-		Set version.Siblings
+		Key   Key
+		Set   version.Siblings
+		Whole uint64 // as in Apply
 	}
 	// Relayed says that each owner in the receiver's site durably has the set of a Relay, or that the receiver has
 	// a durable marker for it.
@@ -351,6 +355,8 @@ const (
 	// RefusedNoRows: the receiver cannot read the partition's rows in order, or be their source. It builds its index, or
 	// has not copied the partition.
 	RefusedNoRows
+	// RefusedDifference: the receiver has got only the difference that a write has made, and needs the whole set.
+	RefusedDifference
 )
 
 // String returns the name of the reason, as in metrics and logs.
@@ -376,6 +382,8 @@ func (r Refusal) String() string {
 		return "storage full"
 	case RefusedLate:
 		return "late"
+	case RefusedDifference:
+		return "needs the whole set"
 	case RefusedNoRows:
 		return "rows not ready"
 	}

@@ -177,6 +177,8 @@ type Options struct {
 	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set. An OpUpdate
 	// returns the key as it was before the change.
 	Previous bool
+	// IfExists has a write that reads a quorum end with CodeNotFound if it finds nothing but tombstones. Older releases ignore it.
+	IfExists bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool
@@ -195,6 +197,8 @@ type Request struct {
 	To  ResultReceiver // gets the result from the shell; machines ignore it
 	Op  Op
 	Key Key
+	// Prefetched is set by the shell when it has read the record of the key in advance. Machines ignore it.
+	Prefetched bool
 
 	// The arguments of the operations. Each has its own type, so nothing is decoded on the way.
 	Value   []byte        // of OpPut

@@ -114,7 +114,7 @@ func (w *writer) spares(v *version.Version) bool {
 // end sets when a key ends. It writes one version without data for each life that has not ended, and replaces only
 // the ends of these lives.
 //
-// The result has no Delta, so all owners get the whole key. One that has dropped the data at an earlier end needs it.
+// The result has no Delta, because an owner that has dropped the data at an earlier end needs the whole key.
 func end(set version.Siblings, s Stamp) Result {
 	if !s.Lives || bug.On(bug.EndWritesAgain) {
 		return writeAgain(set, s)

@@ -401,6 +401,23 @@ func (s Siblings) Minted(a Actor, first uint64, replaced Clock) Siblings {
 	return Siblings{Clock: replaced.Join(DotsOf(versions)), Versions: versions}
 }
 
+// Since returns the difference between an earlier state of a key and s: the new versions, with a clock that covers these and the
+// versions that they have replaced.
+func (s Siblings) Since(before Siblings) Siblings {
+	var added []Version
+	var dots []Dot
+	for w := walkMerge(s, before); w.more(); {
+		v, _, from := w.next()
+		if from != both {
+			dots = append(dots, v.Dot)
+		}
+		if from == onlyA {
+			added = append(added, *v)
+		}
+	}
+	return Siblings{Clock: dotsClock(dots), Versions: added}
+}
+
 // ClockOf returns a clock for version i, to show to users and to resolve siblings. It covers the
 // dot of the version, and as much of the set's vector as possible without covering another
 // version. Merging needs the clock of the set instead.

@@ -192,7 +192,7 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 	case r.result.Code != core.CodeOK && r.result.Code != core.CodeNotFound:
 		c.failRequest(r.Op, &r.result)
 	case r.reserve(core.OpGet, rules.DataBytes(r.result.Set)):
-		if r.Op != core.OpGet {
+		if r.Op != core.OpGet && r.result.Code == core.CodeOK {
 			c.session.wrote(r.Key, r.since, &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
 			c.session.forgetWrite(r.Key.Position())

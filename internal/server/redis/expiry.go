@@ -52,6 +52,10 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 			return
 		}
 		previous, unconditional := c.session.server.returnsPrevious(), len(args) == 3
+		if previous && unconditional && !e.IsPast(now()) {
+			c.extend(e.At)
+			return
+		}
 		c.read(func(r *request) {
 			switch {
 			case r.typ() == types.None:
@@ -72,6 +76,14 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 		})
 		c.reply = replyFound
 	}
+}
+
+// extend starts to set an expiry that depends on nothing. The coordinator's read finds out whether the key exists.
+func (c *call) extend(at int64) {
+	c.reply = func(c *call, w *writer) { w.truth(c.first.result.Number > 0) }
+	r := c.add(c.key)
+	r.Op, r.Update, r.Options = core.OpUpdate, types.EndUpdate(), core.Options{Expires: at, IfExists: true}
+	r.start(&r.Request)
 }
 
 // persist replies 1 if the key still had an end when it was changed. Another client may have removed it since the read.

@@ -3,6 +3,7 @@ package redis
 import (
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -14,22 +15,18 @@ func keyCommands() []command {
 	}
 }
 
-// del deletes the keys that it finds, also expired ones. It counts those that still existed when they were deleted, because another client
-// may have deleted them since the read.
+// del deletes the keys that it finds, also expired ones, and counts those that existed. While a write cannot return what it has
+// replaced, it reads each key first.
 func del(c *call, args [][]byte) {
 	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
-	remove := func(r *request) {
+	removeFound := func(r *request) {
 		if r.typ() == types.None && !types.HasExpired(r.result.Set, false) {
 			return
 		}
-		if previous {
-			r.then = deleted
-		} else {
-			deleted(r)
-		}
+		deleted(r)
 		r.release() // many keys with large values may wait for their deletes
-		r.remove(previous)
+		r.remove(false)
 	}
 	seen := make(map[string]struct{}, len(args)-1)
 	for _, arg := range args[1:] {
@@ -38,10 +35,15 @@ func del(c *call, args [][]byte) {
 		}
 		seen[string(arg)] = struct{}{}
 		r := c.next(arg)
-		if r == nil {
+		switch {
+		case r == nil:
 			return
+		case previous:
+			r.Op, r.Options, r.then = core.OpDelete, core.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
+			r.start(&r.Request)
+		default:
+			r.read(removeFound)
 		}
-		r.read(remove)
 	}
 }
 

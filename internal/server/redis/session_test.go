@@ -311,3 +311,27 @@ func TestOneClientRemoves(t *testing.T) {
 		}
 	}
 }
+
+// A node combines increments that arrive together. Each client still gets a number of its own.
+func TestConcurrentIncrementsGetDifferentNumbers(t *testing.T) {
+	const rounds = 50
+	n := startNode(t, nil)
+	clients := make([]*client, 16)
+	for i := range clients {
+		clients[i] = connect(t, n.Addr())
+	}
+	replies := make(map[string]bool)
+	for range rounds {
+		for _, c := range clients {
+			c.send(encode("INCR", "k"))
+		}
+		for _, c := range clients {
+			replies[c.reply()] = true
+		}
+	}
+	for number := 1; number <= rounds*len(clients); number++ {
+		if !replies[fmt.Sprint(":", number)] {
+			t.Fatalf("no client has got %d", number)
+		}
+	}
+}

@@ -180,7 +180,7 @@ func TestRepliesComeFromTheWrite(t *testing.T) {
 			result         core.Result
 			reply          string
 		}{
-			{"EXPIRE k 100", "update k", gone, ":0"},
+			{"EXPIRE k 100 XX", "update k", gone, ":0"},
 			{"EXPIRE k 0", "delete k", gone, ":0"},
 			{"PERSIST k", "update k", gone, ":0"},
 			{"PERSIST k", "update k", withValue("old", 0), ":0"},
@@ -195,6 +195,21 @@ func TestRepliesComeFromTheWrite(t *testing.T) {
 			b.answer("get k", withValue("old", testStamp().Expires))
 			b.answer(test.write, test.result)
 			b.wantReply(test.reply)
+		}
+	})
+}
+
+// The coordinator reads the key for these commands, so they need one request.
+func TestDelAndExpireDoNotRead(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		missing := core.Result{Code: core.CodeNotFound, Outcome: core.NotWritten}
+		for command, request := range map[string]string{"DEL k": "delete k", "EXPIRE k 100": "update k"} {
+			b.send(command)
+			b.answer(request, withValue("old", 0))
+			b.wantReply(":1")
+			b.send(command)
+			b.answer(request, missing)
+			b.wantReply(":0")
 		}
 	})
 }
@@ -229,7 +244,9 @@ func TestDeleteOfExpiredKey(t *testing.T) {
 			if reply == "$-1" {
 				b.answer("get k", missing)
 			}
-			b.answer("get k", expired)
+			if command != "DEL k" { // its coordinator reads the key
+				b.answer("get k", expired)
+			}
 			b.answer("delete k", expired)
 			b.wantReply(reply)
 		})

@@ -94,7 +94,7 @@ func (v *visitor) send(o *operation) {
 }
 
 // expire sets the TTL anew.
-func (v *visitor) expire() *operation { return v.end(v.drawExpiry(), false) }
+func (v *visitor) expire() *operation { return onlyIfExists(v.end(v.drawExpiry(), false)) }
 
 // sliding lets a request set the TTL anew: in the same step, or in a second request as with Redis.
 func (v *visitor) sliding(o *operation) *operation {

@@ -102,6 +102,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.BarrierTrustsMarkers, bug.BarrierPairsOwners, bug.CountPartialExchange, bug.BarrierSkipsHints, bug.BarrierSkipsSpread,
 		bug.BarrierSkipsSync, bug.DrainSkipsDead, bug.DrainServes, bug.DrainSkipsRequests, bug.DrainOutlivesRestart,
+		bug.MissingOutlivesIngest, bug.DifferenceUnchecked, bug.SkipByOwnCopy, bug.SkipRepeated, bug.CombineAnySign, bug.CombineAnyContext,
 		bug.PassBusyOwner, bug.ExpireBetweenSteps, bug.SkipUnforeseen,
 		bug.DropHiddenType, bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,

@@ -72,6 +72,14 @@ func formatOf(m core.Message) core.Format {
 		if m.Update.IsTransaction() {
 			return core.FormatRounds
 		}
+	case *core.Apply:
+		if m.Whole != 0 {
+			return core.FormatDifferences
+		}
+	case *core.Relay:
+		if m.Whole != 0 {
+			return core.FormatDifferences
+		}
 	case *core.CellsAsk:
 		return core.FormatCells
 	case *core.BucketAsk:

@@ -28,6 +28,13 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 		if m.Why == core.RefusedStorageFull {
 			c.report.Stats.Space.Refused++
 		}
+		if m.Why == core.RefusedDifference {
+			c.report.Stats.Types.Differed++
+		}
+	case *core.Apply, *core.Relay:
+		if formatOf(m) == core.FormatDifferences {
+			c.report.Stats.Types.Differences++
+		}
 	case *core.Forward:
 		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
 		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.Limit != 0 {

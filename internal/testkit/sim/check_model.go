@@ -31,6 +31,9 @@ func (c modelChecker) observe(e event) {
 		if e.operation.key.mixed != nil && e.result.Outcome == core.Written {
 			c.checkWrite(e.operation, e.result)
 		}
+		if e.operation.isSkipped(e.result) {
+			c.checkSkipped(e.operation, e.result)
+		}
 	case keyMerged:
 		if e.key.mixed != nil {
 			c.checkFinal(e.key, e.set)
@@ -58,6 +61,21 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 	if wr.counts() && wr.update.Type == types.Value && r.Number != 0 {
 		o.mustSee = wr.found
 		c.checkAnswer(o, r, types.Value, []types.Field{{Value: strconv.AppendInt(nil, r.Number, 10)}})
+	}
+}
+
+// checkSkipped checks a write that has found nothing, which is a read of a missing key. For the client of a DEL it is also a delete of
+// all that this read covers.
+func (c modelChecker) checkSkipped(o *operation, r *core.Result) {
+	c.report.Stats.Types.Skipped++
+	if o.mustSee = o.mustFind; c.plan.MinR > 0 && c.mayReduce(o) {
+		o.mustSee = owed{}
+	}
+	c.checkAnswer(o, r, types.None, nil)
+	if o.op == core.OpDelete {
+		wr := &write{key: o.key, began: o.began, ended: c.now, outcome: audit.Done, change: &usermodel.Write{Number: -1, RemovesAll: true, ByContext: true}}
+		wr.covered, _ = o.key.CoveredBy(r.Context)
+		o.key.mixed.writes = append(o.key.mixed.writes, wr)
 	}
 }
 

@@ -81,7 +81,8 @@ func commands() []command {
 		{"Add to a field with a TTL", 1, []keyKind{countersKey}, func(d *drawing) *operation { return d.withEnd(d.add(types.Map, d.field())) }},
 		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Map, d.fields()...)) }},
 		{"Set the expiry", 1, nil, func(d *drawing) *operation { return d.end(pick(d.rng, d.drawEnd(), 0), false) }},
-		{"EXPIRE", 2, nil, func(d *drawing) *operation {
+		{"EXPIRE", 2, nil, func(d *drawing) *operation { return onlyIfExists(d.end(d.drawEnd(), false)) }},
+		{"EXPIRE XX", 1, nil, func(d *drawing) *operation {
 			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd(), false) }))
 		}},
 		{"GETEX", 1, values, func(d *drawing) *operation {
@@ -326,18 +327,17 @@ func (d *drawing) remove() *operation {
 	return o
 }
 
-// del deletes the key as DEL of Redis does, which writes nothing if it finds nothing. For its client it is a delete all the same.
-func (d *drawing) del() *operation {
-	began := d.w.now
-	return d.after(d.read(), func(r *core.Result) *operation {
-		if typ, _ := types.Read(r.Set, d.wall()); typ != types.None || types.HasExpired(r.Set, false) {
-			return d.removeAll(false)
-		}
-		wr := &write{key: d.k, began: began, ended: d.w.now, outcome: audit.Done, change: &usermodel.Write{Number: -1, RemovesAll: true, ByContext: true}}
-		wr.covered, _ = d.k.CoveredBy(r.Context)
-		d.k.mixed.writes = append(d.k.mixed.writes, wr)
-		return nil
-	})
+// del deletes the key as DEL of Redis does, which writes nothing if it finds nothing.
+func (d *drawing) del() *operation { return onlyIfExists(d.removeAll(true)) }
+
+func onlyIfExists(o *operation) *operation {
+	o.options.IfExists = true
+	return o
+}
+
+// isSkipped reports whether a write has found nothing, and so has written nothing.
+func (o *operation) isSkipped(r *core.Result) bool {
+	return o.options.IfExists && r.Code == core.CodeNotFound
 }
 
 func (d *drawing) removeAll(previous bool) *operation {

@@ -34,6 +34,7 @@ func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) stri
 		is   bool
 	}{
 		{"typed", o.Typed}, {"context", hasContext && op != core.OpGet}, {"overwrite", o.Overwrite}, {"previous", o.Previous}, {"ends", o.Expires != 0},
+		{"if it exists", o.IfExists},
 	} {
 		if part.is {
 			s += " " + part.name

@@ -36,6 +36,10 @@ type TypeStats struct {
 	Counted    uint64 // increments that count at the end of a run
 	Modelled   uint64 // answers that were compared with the model
 	Checked    uint64 // sibling sets that were compared with the history
+
+	Skipped     uint64 // deletes and new expiries that have found no key
+	Differences uint64 // messages with only the difference that a write has made
+	Differed    uint64 // refusals of these
 }
 
 // drawTypes chooses how many operations use counters, sets and maps. It has random numbers of its own, so that runs

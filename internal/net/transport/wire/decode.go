@@ -204,7 +204,7 @@ func apply(in *dynamov1.Apply) (core.Message, error) {
 		return nil, err
 	}
 	s, err := set(in.Set)
-	return &core.Apply{Key: key, Set: s, Compare: in.Compare}, err
+	return &core.Apply{Key: key, Set: s, Compare: in.Compare, Whole: in.Whole}, err
 }
 
 func relay(in *dynamov1.Relay) (core.Message, error) {
@@ -213,7 +213,7 @@ func relay(in *dynamov1.Relay) (core.Message, error) {
 		return nil, err
 	}
 	s, err := set(in.Set)
-	return &core.Relay{Key: key, Set: s}, err
+	return &core.Relay{Key: key, Set: s, Whole: in.Whole}, err
 }
 
 func hint(in *dynamov1.Hint) (core.Message, error) {
@@ -307,7 +307,7 @@ func options(in *dynamov1.Options) (core.Options, error) {
 		return core.Options{}, fmt.Errorf("the write ID of a forward has %d bytes; it must have %d", n, len(out.WriteID))
 	}
 	copy(out.WriteID[:], in.GetWriteId())
-	out.Expires, out.Previous = in.GetExpires(), in.GetPrevious()
+	out.Expires, out.Previous, out.IfExists = in.GetExpires(), in.GetPrevious(), in.GetIfExists()
 	if out.Repeat, err = enum(in.GetRepeat(), core.RepeatNamed); err != nil {
 		return core.Options{}, err
 	}

@@ -104,7 +104,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out.Trace, out.Rows = appendTrace(s.trace[:0], e.Trace), rowBits(e.Msg)
 	switch m := e.Msg.(type) {
 	case *core.Apply:
-		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
+		s.apply.Key, s.apply.Set, s.apply.Compare, s.apply.Whole = m.Key.Bytes(), c.set(m.Set), m.Compare, m.Whole
 		out.Message = &s.applyOf
 	case *core.Applied:
 		s.applied.Unfilled, s.applied.Rate = m.Unfilled, m.Rate
@@ -139,7 +139,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Slice:
 		out.Message = &dynamov1.Envelope_Slice{Slice: &dynamov1.Slice{Items: c.items(m.Items)}}
 	case *core.Relay:
-		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set)}}
+		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set), Whole: m.Whole}}
 	case *core.Relayed:
 		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
 	case *core.Follow, *core.Followed, *core.Lease, *core.Changed:
@@ -221,6 +221,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 			WriteId:   m.Options.WriteID[:],
 			Expires:   m.Options.Expires,
 			Previous:  m.Options.Previous,
+			IfExists:  m.Options.IfExists,
 			Repeat:    dynamov1.Repeat(m.Options.Repeat),
 		},
 	}

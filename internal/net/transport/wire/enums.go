@@ -33,7 +33,7 @@ func memberState(in dynamov1.State) (core.State, error) { return enumNonZero(in,
 func code(in dynamov1.Code) (core.Code, error)          { return enumNonZero(in, core.Code(core.Codes-1)) }
 
 func refusal(in dynamov1.Refusal) (core.Refusal, error) {
-	return enumNonZero(in, core.RefusedNoRows)
+	return enumNonZero(in, core.RefusedDifference)
 }
 
 // writeOp returns the operation of a forward, which must be a write.

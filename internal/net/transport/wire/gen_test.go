@@ -136,6 +136,7 @@ func genForward(t *rapid.T) *core.Forward {
 			WriteID:   genWriteID(t),
 			Expires:   rapid.Int64().Draw(t, "expires"),
 			Previous:  rapid.Bool().Draw(t, "previous"),
+			IfExists:  rapid.Bool().Draw(t, "if exists"),
 		},
 	}
 	if rapid.Bool().Draw(t, "put") {
@@ -363,7 +364,7 @@ func genSearch(t *rapid.T) core.Message {
 func genMessage(t *rapid.T) core.Message {
 	switch rapid.IntRange(0, 24).Draw(t, "kind") {
 	case 0:
-		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare")}
+		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare"), Whole: rapid.Uint64().Draw(t, "whole")}
 	case 1:
 		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled"), Rate: rapid.Int64().Draw(t, "rate")}
 	case 2:
@@ -539,14 +540,14 @@ func samples(tb testing.TB) []core.Message {
 		Decided: 5, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}
 	return append([]core.Message{
-		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
+		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true, Whole: 7},
 		&core.Applied{Unfilled: true, Rate: 8},
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
-			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, Repeat: core.RepeatNamed},
+			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: core.RepeatNamed},
 		},
 		&core.Forwarded{Result: core.Result{
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
@@ -560,7 +561,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
 		&core.Slice{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}},
-		&core.Relay{Key: core.NewKey("key"), Set: set},
+		&core.Relay{Key: core.NewKey("key"), Set: set, Whole: 7},
 		&core.Relayed{},
 		&core.Gossip{State: state},
 		&core.GossipReply{State: state},

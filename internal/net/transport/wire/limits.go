@@ -57,7 +57,7 @@ const (
 	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
 	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes
-	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
+	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + 2*flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
 
 	// clockEntryBytes is the bound for an entry of a clock or a single dot, whose actor has
 	// the longest node ID.
@@ -79,9 +79,9 @@ func Size(e *core.Envelope) int {
 func messageSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Apply:
-		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + flagBytes
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + flagBytes + fixedBytes
 	case *core.Relay:
-		return 2*fieldBytes + m.Key.Len() + m.Set.Size()
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + fixedBytes
 	case *core.Hint:
 		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
 	case *core.Read:

@@ -1,0 +1,143 @@
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// Increments of one counter that arrive in the same drain are combined into one increment. So a counter with many clients needs
+// one read, one version and one message to each owner for all of them. Each client gets the number that it would have got if
+// the increments had run one after the other. Increments with a write ID run alone, because a retry must find its own version.
+
+// increments has the increments that may be combined.
+type increments struct {
+	// waiting has those of the present drain. They begin at its end.
+	waiting []*core.Request
+	// parts has the requests of clients for each combined increment that has no result yet. It is never iterated.
+	parts map[*core.Request][]*core.Request
+}
+
+func (x *increments) due() time.Duration {
+	if len(x.waiting) == 0 {
+		return core.Never
+	}
+	return 0
+}
+
+// mayCombine reports whether a request is an increment that needs nothing of its own.
+func mayCombine(q *core.Request) bool {
+	if q.Op != core.OpUpdate || len(q.Update.Changes) != 1 || changeOf(q).Action != types.Add {
+		return false
+	}
+	isNamed := !q.Options.WriteID.IsZero() || q.BeginBy != 0
+	return !isNamed && q.Trace == nil && !q.Options.Previous
+}
+
+func changeOf(q *core.Request) *types.Change { return &q.Update.Changes[0] }
+
+// compareCounters orders increments by their key and field.
+func compareCounters(a, b *core.Request) int {
+	return cmp.Or(a.Key.Compare(b.Key), bytes.Compare(changeOf(a).Field, changeOf(b).Field))
+}
+
+// beginIncrements begins the increments that wait.
+func (c *Coordinator) beginIncrements(now core.Now, out *core.Out) {
+	all := c.increments.waiting
+	c.increments.waiting = nil // answerClient may add others
+	slices.SortStableFunc(all, compareCounters)
+	for rest := all; len(rest) > 0; {
+		n := c.countCombinable(rest, out)
+		if q := c.combine(rest[:n], out); q != nil {
+			c.submit(now, q, out)
+		}
+		rest = rest[n:]
+	}
+	if clear(all); c.increments.waiting == nil {
+		c.increments.waiting = all[:0]
+	}
+}
+
+// countCombinable returns how many of the first increments can be combined, which is at least 1. Their sum must have their
+// sign. This node must have what their clients have seen, so that none of them waits for the context of another.
+func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
+	first := all[0]
+	if len(all) == 1 || !isAlike(first, all[1]) {
+		return 1
+	}
+	stored, _ := c.local.Read(first.Key, out)
+	sum := int64(0)
+	for i, q := range all {
+		number := changeOf(q).Number
+		overflows := (sum+number < 0) != (number < 0) && !bug.On(bug.CombineAnySign)
+		isUnseen := !stored.Clock.Dominates(q.Context) && !bug.On(bug.CombineAnyContext)
+		if !isAlike(first, q) || overflows || isUnseen {
+			return max(1, i)
+		}
+		sum += number
+	}
+	return len(all)
+}
+
+// isAlike reports whether two increments differ only in their size. With the same sign, the counter overflows by their sum
+// exactly if it does by one of them.
+func isAlike(a, b *core.Request) bool {
+	sameCounter := compareCounters(a, b) == 0 && a.Update.Type == b.Update.Type
+	sameSign := (changeOf(a).Number < 0) == (changeOf(b).Number < 0) || bug.On(bug.CombineAnySign)
+	sameOptions := a.Options == b.Options && a.Deadline-a.Arrived == b.Deadline-b.Arrived
+	return sameCounter && sameSign && sameOptions
+}
+
+// combine returns the request that executes some increments, or nil if all their clients have given up.
+func (c *Coordinator) combine(alike []*core.Request, out *core.Out) *core.Request {
+	if len(alike) == 1 {
+		return alike[0]
+	}
+	whole, change := *alike[0], types.Change{Action: types.Add, Field: changeOf(alike[0]).Field}
+	parts := make([]*core.Request, 0, len(alike))
+	for _, q := range alike {
+		if hasGivenUp(q, out) {
+			continue
+		}
+		parts = append(parts, q)
+		change.Number += changeOf(q).Number
+		whole.Context = whole.Context.Join(q.Context)
+		whole.Arrived, whole.Deadline = min(whole.Arrived, q.Arrived), min(whole.Deadline, q.Deadline)
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	whole.Update, whole.Client = &types.Update{Type: whole.Update.Type, Changes: []types.Change{change}}, nil
+	c.increments.parts[&whole] = parts
+	return &whole
+}
+
+// answerClient answers the client of a request, or all clients of a combined increment. If the sum does not fit into the counter,
+// some of its parts may, so they run alone.
+func (c *Coordinator) answerClient(q *core.Request, result core.Result, out *core.Out) {
+	parts, isCombined := c.increments.parts[q]
+	if !isCombined {
+		c.countAnswer(q.Op, result.Code)
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+		return
+	}
+	delete(c.increments.parts, q)
+	if result.Code == core.CodeNotNumber && result.Outcome == core.NotWritten {
+		for _, part := range parts {
+			part.Options.WriteID = c.drawWriteID()
+		}
+		c.increments.waiting = append(c.increments.waiting, parts...)
+		return
+	}
+	for _, part := range slices.Backward(parts) { // the last one gets the number after the whole sum
+		c.answerClient(part, result, out)
+		if result.Code == core.CodeOK {
+			result.Number -= changeOf(part).Number
+		}
+	}
+}

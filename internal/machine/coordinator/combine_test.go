@@ -1,0 +1,184 @@
+package coordinator
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// newCounterBench returns an owner of a counter. Its peers store nothing.
+func newCounterBench(t *testing.T) *bench {
+	b := newBench(t, "a", 3)
+	b.typesView(b.Coordinator.view.ReadLayout())
+	return b
+}
+
+// unnamed returns an increment without a write ID, as a client of Redis sends it.
+func (b *bench) unnamed(n int64) core.Request {
+	return core.Request{Op: core.OpUpdate, Key: newKey(b.key(true)), Update: increment(n)}
+}
+
+// drain submits some requests in one drain.
+func (b *bench) drain(requests ...core.Request) {
+	for i, r := range requests {
+		r.Req = core.ReqID(i)
+		b.submit(r)
+	}
+	b.pass(0)
+}
+
+// serveAll answers all reads and writes as peers without data do. It returns how many writes peer b has got.
+func (b *bench) serveAll() (writes int) {
+	for b.commit(); len(b.sent) > 0; b.commit() {
+		e := b.take(b.sent[0].To)
+		if _, isRead := e.Msg.(*core.Read); isRead {
+			b.answer(e, &core.ReadReply{})
+		} else if b.answer(e, &core.Applied{}); e.To == "b" {
+			writes++
+		}
+		b.pass(0)
+	}
+	return writes
+}
+
+// numbers returns the number or the error of each reply, in the order of the requests.
+func (b *bench) numbers() string {
+	slices.SortFunc(b.replies, func(x, y core.Reply) int { return int(x.Request.Req) - int(y.Request.Req) })
+	var all []any
+	for _, r := range b.replies {
+		if r.Result.Code == core.CodeOK {
+			all = append(all, r.Result.Number)
+		} else {
+			all = append(all, r.Result.Code)
+		}
+	}
+	b.replies = nil
+	return fmt.Sprint(all)
+}
+
+// goneClient is a client that has given up.
+type goneClient struct{}
+
+func (goneClient) Begins() bool { return false }
+
+func TestIncrementsOfOneDrainAreCombined(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(last *core.Request)
+		writes  int
+		numbers string
+	}{
+		"alike":          {func(*core.Request) {}, 1, "[1 3 7]"},
+		"write ID":       {func(r *core.Request) { r.Options.WriteID = version.WriteID{1} }, 2, "[5 7 4]"},
+		"other quorum":   {func(r *core.Request) { r.Options.W = 3 }, 2, "[1 3 7]"},
+		"other timeout":  {func(r *core.Request) { r.Deadline = 2 * time.Second }, 2, "[1 3 7]"},
+		"other key":      {func(r *core.Request) { r.Key = newKey("other") }, 2, "[1 3 4]"},
+		"decrement":      {func(r *core.Request) { r.Update = increment(-4) }, 2, "[1 3 -1]"},
+		"client is gone": {func(r *core.Request) { r.Client = goneClient{} }, 1, "[1 3 timeout]"},
+		"other type": {func(r *core.Request) {
+			r.Update = &types.Update{Type: types.Map, Changes: r.Update.Changes}
+		}, 1, "[1 3 wrong_type]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCounterBench(t)
+			last := b.unnamed(4)
+			c.change(&last)
+			b.drain(b.unnamed(1), b.unnamed(2), last)
+			if writes, numbers := b.serveAll(), b.numbers(); writes != c.writes || numbers != c.numbers {
+				t.Errorf("%d writes answer %s; want %d and %s", writes, numbers, c.writes, c.numbers)
+			}
+			if b.HasClients() || len(b.increments.parts) > 0 {
+				t.Error("a request is left")
+			}
+		})
+	}
+}
+
+func TestCombinedIncrementsAreCountedEach(t *testing.T) {
+	b := newCounterBench(t)
+	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(1))
+	b.serveAll()
+	if n := b.counters().Requests[core.OpUpdate][core.CodeOK]; n != 3 {
+		t.Errorf("%d requests are counted; want 3", n)
+	}
+}
+
+func TestAllClientsOfACombinedIncrementLearnOfItsFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		fail func(*bench)
+		want string
+	}{
+		"timeout": {func(b *bench) { b.pass(time.Minute) }, "[quorum quorum]"},
+		"stop":    {func(b *bench) { b.Abandon(&b.out); b.collect() }, "[stopped stopped]"},
+	} {
+		b := newCounterBench(t)
+		b.drain(b.unnamed(1), b.unnamed(1))
+		if c.fail(b); b.numbers() != c.want {
+			t.Errorf("%s: the clients do not get %s", name, c.want)
+		}
+	}
+}
+
+func TestIncrementsThatFitSucceedBesideAnOverflow(t *testing.T) {
+	b := newCounterBench(t)
+	b.drain(b.unnamed(math.MaxInt64 - 1))
+	b.serveAll()
+	b.replies = nil
+	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(math.MaxInt64))
+	b.serveAll()
+	ok := slices.DeleteFunc(slices.Clone(b.replies), func(r core.Reply) bool { return r.Result.Code == core.CodeNotNumber })
+	if len(b.replies) != 3 || len(ok) != 1 || ok[0].Result.Number != math.MaxInt64 {
+		t.Errorf("the replies are %s; want the highest number and two errors", b.numbers())
+	}
+}
+
+// hiddenOverflow is the scenario hidden-overflow: the sum of an increment and a decrement fits, and the increment does not.
+func hiddenOverflow(t *testing.T) string {
+	b := newCounterBench(t)
+	b.drain(b.unnamed(math.MaxInt64))
+	b.serveAll()
+	b.replies = nil
+	b.drain(b.unnamed(1), b.unnamed(-1))
+	b.serveAll()
+	if got, want := b.numbers(), fmt.Sprint([]any{core.CodeNotNumber, int64(math.MaxInt64 - 1)}); got != want {
+		return fmt.Sprintf("the replies are %s; want %s", got, want)
+	}
+	return ""
+}
+
+// contextOfAnother is the scenario context-of-another: one client has seen a version that only a silent node may have.
+func contextOfAnother(t *testing.T) string {
+	b := newCounterBench(t)
+	waits := b.unnamed(1)
+	waits.Context = versionOf("c", 1, version.Clock{}, false).Clock
+	b.drain(b.unnamed(1), waits)
+	for b.commit(); slices.Contains(b.targets(), "b"); b.commit() {
+		e := b.take("b")
+		if _, isRead := e.Msg.(*core.Read); isRead {
+			b.answer(e, &core.ReadReply{})
+		} else {
+			b.answer(e, &core.Applied{})
+		}
+	}
+	if got := b.numbers(); got != "[1]" {
+		return fmt.Sprintf("the replies are %s; want 1 for the client without a context", got)
+	}
+	return ""
+}
+
+func TestScenariosOfShortcuts(t *testing.T) {
+	for name, run := range map[string]func(*testing.T) string{
+		"hidden-overflow": hiddenOverflow, "context-of-another": contextOfAnother, "delete-missed": deleteMissed, "delete-repeated": deleteRepeated,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if failure := run(t); failure != "" {
+				t.Error(failure)
+			}
+		})
+	}
+}

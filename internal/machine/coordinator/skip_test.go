@@ -1,0 +1,43 @@
+package coordinator
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// deleteIfExists submits a DEL of Redis, and lets the first peer answer its read. It returns the writes that follow.
+func (b *bench) deleteIfExists(repeat core.Repeat, found version.Siblings) (writes int) {
+	r := b.put(true)
+	r.Op, r.Value, r.Options.Overwrite, r.Options.IfExists, r.Options.Repeat = core.OpDelete, nil, true, true, repeat
+	b.submit(r)
+	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: found})
+	return len(b.sent)
+}
+
+func TestDeleteOfAMissingKeyWritesNothing(t *testing.T) {
+	for name, found := range map[string]version.Siblings{"missing": {}, "deleted": versionOf("b", 1, version.Clock{}, true)} {
+		b := newBench(t, "a", 3)
+		writes := b.deleteIfExists(core.NoRepeat, found) + len(b.out.Writes)
+		if r := b.result(); writes > 0 || r.Code != core.CodeNotFound || r.Outcome != core.NotWritten || !r.Context.Equal(found.Clock) {
+			t.Errorf("%s: %d writes and %+v", name, writes, r)
+		}
+	}
+}
+
+// deleteMissed is the scenario delete-missed: only the other owners have the value.
+func deleteMissed(t *testing.T) string {
+	if newBench(t, "a", 3).deleteIfExists(core.NoRepeat, versionOf("b", 1, version.Clock{}, false)) == 0 {
+		return "the value is not deleted"
+	}
+	return ""
+}
+
+// deleteRepeated is the scenario delete-repeated: B has executed the delete, and nobody else has its tombstone.
+func deleteRepeated(t *testing.T) string {
+	if newBench(t, "a", 3).deleteIfExists(core.RepeatUnanswered, versionOf("b", 1, version.Clock{}, true)) == 0 {
+		return "the client is told that the key is missing, and one node has the tombstone"
+	}
+	return ""
+}
