@@ -11,7 +11,7 @@
 //
 // The goroutine that reads a connection adds the requests and messages that have arrived together. Then it steps
 // the loops itself, unless there is much to do: see Process. Waking another goroutine costs more than most steps.
-// While the disk is slow, the records of a request are read before the loop gets the request: see prefetcher.
+// While the disk is slow, records that are not in memory are read beside the loop: see prefetcher.
 // The rows of a range are also prefetched from a fast disk, because there are many.
 // Other requests go before ranges and watches: see rowRead.
 //

@@ -249,6 +249,7 @@ func (l *loop) drain(to *outbound) {
 // step passes the next inputs to the machine and returns how many there were.
 func (l *loop) step(now core.Now, out *core.Out) (n inputs) {
 	limit := node.MaxDrain - min(len(l.left.clients), minClients)
+	slowDisk := l.store != nil && l.store.slow()
 	n.all = min(len(l.left.inputs), limit)
 	for i, in := range l.left.inputs[:n.all] {
 		l.left.inputs[i] = input{}
@@ -259,14 +260,18 @@ func (l *loop) step(now core.Now, out *core.Out) (n inputs) {
 		if !in.message.Reply {
 			n.peers++
 		}
-		l.machine.Deliver(now, in.message, out)
+		if !slowDisk || in.prefetched || !l.prefetchForPeer(in.message) {
+			l.machine.Deliver(now, in.message, out)
+		}
 	}
 	l.left.inputs = l.left.inputs[n.all:]
 	n.clients = min(len(l.left.clients), limit-n.all+minClients)
 	for i, q := range l.left.clients[:n.clients] {
 		l.left.clients[i] = nil
-		l.clients++
-		l.machine.Submit(now, q, out)
+		if !slowDisk || q.Prefetched || !l.prefetchForClient(q) {
+			l.clients++
+			l.machine.Submit(now, q, out)
+		}
 	}
 	l.left.clients = l.left.clients[n.clients:]
 	n.all += n.clients

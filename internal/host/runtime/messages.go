@@ -26,15 +26,9 @@ func (r *Runtime) Deliver(e *core.Envelope) {
 		r.deliver(e, l.deliver)
 	case !e.Reply && readsRows(e.Msg):
 		r.deliver(e, func(e *core.Envelope) bool { return l.queue.addRows(rowRead{message: e}) })
-	case !e.Reply && l.store.slow() && l.prefetch(core.KeyOf(e.Msg), !isRead(e.Msg), func() { r.deliver(e, l.deliver) }):
 	default:
 		r.deliver(e, l.queue.addMessage)
 	}
-}
-
-func isRead(m core.Message) bool {
-	_, ok := m.(*core.Read)
-	return ok
 }
 
 // deliver passes an envelope to add, which adds it to the queue of its loop. It refuses a

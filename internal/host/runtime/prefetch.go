@@ -35,12 +35,13 @@ const (
 
 // prefetcher keeps a slow disk from blocking the loops. A machine reads its store within a step,
 // so a read from the disk would delay all requests of the shard. While reads are slow, the
-// prefetcher reads the record of each request on a separate goroutine, before the loop gets the
-// request.
+// prefetcher reads each record that the shard does not have in memory on a separate goroutine, and its
+// request then joins the queue again.
 type prefetcher struct {
 	engine  Engine
 	average atomic.Int64  // average duration of a read in nanoseconds
 	slots   chan struct{} // has an element for each running read
+	idle    chan func()   // goroutines without work receive from it
 
 	mu      sync.RWMutex // read-locked to start a read, locked to close
 	closed  bool
@@ -48,7 +49,7 @@ type prefetcher struct {
 }
 
 func newPrefetcher(e Engine) *prefetcher {
-	return &prefetcher{engine: e, slots: make(chan struct{}, maxPrefetches)}
+	return &prefetcher{engine: e, slots: make(chan struct{}, maxPrefetches), idle: make(chan func())}
 }
 
 // slow reports whether reads are slow at present.
@@ -65,7 +66,7 @@ func (p *prefetcher) read(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// begin calls read and then calls then, on a new goroutine. It returns false and does nothing if
+// begin calls read and then calls then, on another goroutine. It returns false and does nothing if
 // too many reads are running, or after close.
 func (p *prefetcher) begin(read, then func()) bool {
 	p.mu.RLock()
@@ -78,18 +79,34 @@ func (p *prefetcher) begin(read, then func()) bool {
 	default:
 		return false
 	}
-	p.running.Go(func() {
+	job := func() {
 		read()
 		<-p.slots
 		then()
-	})
+	}
+	select {
+	case p.idle <- job:
+	default:
+		p.running.Go(func() { p.work(job) })
+	}
 	return true
+}
+
+// work runs jobs until close. A read of the engine needs a large stack, which a new goroutine would have to grow again.
+func (p *prefetcher) work(first func()) {
+	first()
+	for job := range p.idle {
+		job()
+	}
 }
 
 // close refuses new reads and waits for the running ones.
 func (p *prefetcher) close() {
 	p.mu.Lock()
-	p.closed = true
+	if !p.closed {
+		p.closed = true
+		close(p.idle)
+	}
 	p.mu.Unlock()
 	p.running.Wait()
 }
@@ -104,7 +121,7 @@ const (
 	maxRecordBytes = 8 << 10
 
 	// maxPrefetchedBytes limits the memory of a shard's prefetched records. Above it, the shard drops all of them. Records pile
-	// up if the machine has them in its own cache, and so never asks for them.
+	// up if the machine never asks for them, as when it refuses their requests.
 	maxPrefetchedBytes = 4 << 20
 
 	// recordOverhead is the memory of a prefetched record without its key and value.
@@ -166,11 +183,29 @@ func (rs *records) take(key []byte) (r record, found bool) {
 
 func slotOf(key []byte) uint64 { return xxhash.Sum64(key) % writeSlots }
 
+// prefetchForClient prefetches the record of a request, unless the shard does not need it from the engine. It reports whether it does.
+func (l *loop) prefetchForClient(q *core.Request) bool {
+	return l.shard.MustLoad(q.Key) && l.prefetch(q.Key, q.Op != core.OpGet, func() {
+		if q.Prefetched = true; !l.submit(q) {
+			l.runtime.refuseRequest(q, l.runtime.whyRefused())
+		}
+	})
+}
+
+// prefetchForPeer is prefetchForClient for a message.
+func (l *loop) prefetchForPeer(e *core.Envelope) bool {
+	key := core.KeyOf(e.Msg)
+	_, isRead := e.Msg.(*core.Read)
+	return !e.Reply && l.shard.MustLoad(key) && l.prefetch(key, !isRead, func() {
+		l.runtime.deliver(e, l.queue.addPrefetched)
+		l.wake()
+	})
+}
+
 // prefetch reads what a request for a key needs and then calls then, on another goroutine. It returns false and
-// does nothing if the key is empty or too many reads are running. Callers first check that reads are slow,
-// because then needs an allocation.
+// does nothing if too many reads are running.
 func (l *loop) prefetch(key core.Key, writes bool, then func()) bool {
-	return !key.IsZero() && l.store.begin(func() {
+	return l.store.begin(func() {
 		if _, err := l.store.keep(key.Data()); writes && errors.Is(err, core.ErrNotFound) && key.IsRow() {
 			l.prefetchPages(key)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -72,6 +73,32 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 		}
 		if again > 0 {
 			t.Errorf("%d of %d records were read again from the engine", again, reads)
+		}
+	})
+}
+
+// A node with a slow disk does not prefetch what it has in memory.
+func TestCachedRecordsAreNotPrefetched(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := tunedCluster(t, 0, nil, func(o *node.Options) { o.RecordCacheBytes = 1 << 20 })
+		disk := &coldDisk{delay: 10 * time.Millisecond, reads: map[string]int{}}
+		c.add(0, func(e runtime.Engine) runtime.Engine {
+			disk.Engine = e
+			return disk
+		})
+		await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+		c.get(0, "one")
+		c.get(0, "another one") // now the node has noticed that the disk is slow
+		key := core.NewKey("k")
+		c.get(0, "k")
+		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpPut, Key: key}, time.Minute); r.Code != core.CodeOK {
+			t.Fatalf("the put ends with %v", r.Code)
+		}
+		c.get(0, "k")
+		disk.mu.Lock()
+		defer disk.mu.Unlock()
+		if n := disk.reads[string(key.Data())]; n != 1 {
+			t.Errorf("a get, a put and a get have read the key %d times from the engine; want once", n)
 		}
 	})
 }

@@ -49,8 +49,9 @@ type inputs struct{ all, clients, peers int }
 
 // input is what a loop steps its machine with, except for client requests: a message, or else a call.
 type input struct {
-	message *core.Envelope
-	call    func(core.Now, *core.Out)
+	message    *core.Envelope
+	prefetched bool // the record of the message was read beside the loop
+	call       func(core.Now, *core.Out)
 }
 
 func newQueue() *queue {
@@ -73,7 +74,15 @@ func (q *queue) addRequest(r *core.Request) bool {
 }
 
 // addMessage adds a peer's message. It returns false if that is a request and too many wait, or if the loop has ended.
-func (q *queue) addMessage(e *core.Envelope) bool {
+func (q *queue) addMessage(e *core.Envelope) bool { return q.addInput(input{message: e}) }
+
+// addPrefetched is addMessage for a request that must not be prefetched again.
+func (q *queue) addPrefetched(e *core.Envelope) bool {
+	return q.addInput(input{message: e, prefetched: true})
+}
+
+func (q *queue) addInput(in input) bool {
+	e := in.message
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed || !e.Reply && q.waiting.peers >= maxPeers {
@@ -82,7 +91,7 @@ func (q *queue) addMessage(e *core.Envelope) bool {
 	if !e.Reply {
 		q.waiting.peers++
 	}
-	q.inputs = append(q.inputs, input{message: e})
+	q.inputs = append(q.inputs, in)
 	q.added()
 	return true
 }

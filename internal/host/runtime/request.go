@@ -27,11 +27,6 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 		if !shard.queue.addRows(rowRead{request: q}) {
 			r.refuseRequest(q, r.whyRefused())
 		}
-	case shard.store.slow() && shard.prefetch(q.Key, q.Op != core.OpGet, func() {
-		if !shard.submit(q) {
-			r.refuseRequest(q, r.whyRefused())
-		}
-	}):
 	case !shard.queue.addRequest(q):
 		r.refuseRequest(q, r.whyRefused())
 	}

@@ -2,6 +2,15 @@ package node
 
 import "github.com/dynamo-kv/dynamo/internal/model/core"
 
+// MustLoad reports whether a request for a key, which may be zero, would read its replica from the engine.
+func (s *Shard) MustLoad(key core.Key) bool {
+	l := s.view.ReadLayout()
+	if key.IsZero() || l == nil {
+		return false
+	}
+	return s.view.Layouts.Owns(s.view.Self, l.At(key.Position())) && !s.replica.IsCached(key)
+}
+
 // PrefetchForClient returns what Submit would probably read from the engine for a range or a watch, or nil.
 func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
 	if l := s.view.ReadLayout(); l == nil || q.Collection().Partitions() != l.Partitions() {

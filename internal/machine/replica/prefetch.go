@@ -12,6 +12,11 @@ import (
 
 var errUncached = errors.New("a page is not in memory")
 
+// IsCached reports whether the replica of a key is probably in memory, or is known to be missing.
+func (r *Replica) IsCached(key core.Key) bool {
+	return r.store.cache.has(key.Data()) || r.store.missing.has(key.Data())
+}
+
 // cachedTrees returns the trees as far as they are in memory. It calls missing with the store key of a page that is not.
 func (r *Replica) cachedTrees(missing func(key []byte)) *rowTrees {
 	return &rowTrees{cache: r.rows.trees.cache, get: func(key []byte) ([]byte, error) {
