@@ -51,8 +51,9 @@
 //
 // # Decisions
 //
-//   - Tables use BalancedCompression. In BenchmarkCompression, with blocks of 16 KiB, a JSON
-//     document of 1 KiB then needs 261 bytes, and a get that misses the cache 38 µs of CPU time.
+//   - The last level uses BalancedCompression, and the others FastestCompression. With zstd in all levels, it takes almost half of
+//     the CPU time of writes. In BenchmarkCompression, with blocks of 16 KiB, a JSON
+//     document of 1 KiB needs 261 bytes with BalancedCompression, and a get that misses the cache 38 µs of CPU time.
 //     Snappy needs 437 bytes and 34 µs, and zstd at level 3 needs 267 bytes and 68 µs.
 //   - The log is synced without pauses. With a WALMinSyncInterval of 500 µs, a put of a single
 //     caller takes 1,560 µs instead of 405, and many callers gain nothing clear.

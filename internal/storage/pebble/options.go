@@ -100,12 +100,6 @@ func Driver() storage.Driver {
 
 // pebbleOptions returns the options of the pebble library.
 func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *stallCounter, reclaims *atomic.Bool) *pebble.Options {
-	if o.Compression == nil {
-		// This profile uses zstd at its lowest level, or a cheaper algorithm if that saves
-		// almost as much (doc.go, "Decisions"). Blocks that would shrink by less
-		// than 5 % stay uncompressed.
-		o.Compression = sstable.BalancedCompression
-	}
 	p := &pebble.Options{
 		FS:                          gentleFS{markerFS{moveFS{listFS{disk}}}, reclaims},
 		Cache:                       cache,
@@ -134,11 +128,20 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 			BlockSize:      blockBytes,
 			IndexBlockSize: indexBlockBytes,
 			FilterPolicy:   bloom.FilterPolicy(filterBits),
-			Compression:    func() *sstable.CompressionProfile { return o.Compression },
+			Compression:    func() *sstable.CompressionProfile { return cmp.Or(o.Compression, compressionOf(i, len(p.Levels))) },
 		}
 	}
 	o.watchTables(p, disk)
 	return p
+}
+
+// compressionOf returns the compression of a level (doc.go, "Decisions"). The last level has most of the data, and uses zstd
+// unless a cheaper algorithm saves almost as much. The others are rewritten often, and use the cheapest one.
+func compressionOf(level, levels int) *sstable.CompressionProfile {
+	if level == levels-1 {
+		return sstable.BalancedCompression
+	}
+	return sstable.FastestCompression
 }
 
 // compactions returns how many compactions may run concurrently. One may always run,
