@@ -278,8 +278,9 @@ type Config struct {
 
 // AdmissionConfig limits background work: delivering hints, comparing and repairing replicas,
 // moving partitions, removing tombstones and, in the engines lss and badger, compaction. Each
-// piece of work needs a slot. Its rate rises until requests become slower than at rest. While they
-// are above LatencyThreshold there are also fewer slots, but always MinSlots, so that the work goes on.
+// piece of work needs a slot. Its rate rises while requests are far below LatencyThreshold and few are in
+// progress, or while they are nearly as fast as at rest. While they are above LatencyThreshold there are
+// also fewer slots, but always MinSlots, so that the work goes on.
 type AdmissionConfig struct {
 	// Reduce background work while client requests are slow (default true).
 	Enabled bool

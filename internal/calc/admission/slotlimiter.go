@@ -11,12 +11,14 @@ const (
 	// single request.
 	MinSamples = 10
 
-	// maxAge is how long a latency counts. After this time without requests, background work
-	// disturbs nobody.
+	// maxAge is how long a latency counts for the p99.
 	maxAge = 30 * time.Second
+	// recentAge is how long a slow request holds the slots down. After a burst of requests or a
+	// stall, the p99 stays high for much longer, although no client waits.
+	recentAge = time.Second
 
 	// shrinkInterval is the minimum time between two halvings. Some requests feel the first
-	// one before the next. growInterval is the time between two slots that come back. It is
+	// one before the next. growInterval is the time after a change before slots come back. It is
 	// long, so that the number of slots does not oscillate on a node at its limit.
 	shrinkInterval = 250 * time.Millisecond
 	growInterval   = time.Second
@@ -46,7 +48,8 @@ func (l *SlotLimits) base() int64 { return cmp.Or(l.BytesPerSecond, startRate) }
 // client requests. Use NewSlotLimiter.
 type SlotLimiter struct {
 	limits     SlotLimits
-	window     window
+	window     window // the latest requests
+	recent     window // those of them since changedAt, and at most recentAge old
 	pacer      pacer
 	slots      int
 	newSamples int           // samples since changedAt
@@ -56,43 +59,57 @@ type SlotLimiter struct {
 
 // NewSlotLimiter returns a limiter that starts with MaxSlots slots.
 func NewSlotLimiter(l SlotLimits) *SlotLimiter {
-	return &SlotLimiter{limits: l, window: newWindow(l.Window), pacer: newPacer(l), slots: l.MaxSlots, changedAt: -growInterval, nextCheck: never}
+	return &SlotLimiter{
+		limits: l, window: newWindow(l.Window), recent: newWindow(l.Window), pacer: newPacer(l),
+		slots: l.MaxSlots, changedAt: -growInterval, nextCheck: never,
+	}
 }
 
 // Add records the latencies of requests that have ended, and the background work beside them.
 func (l *SlotLimiter) Add(now time.Duration, latencies []time.Duration, w Work) {
 	for _, d := range latencies {
 		l.window.add(now, d)
-		l.pacer.latencies.add(now, d)
+		l.recent.add(now, d)
 	}
-	l.pacer.work.Add(w)
+	l.pacer.add(latencies, w)
 	l.newSamples += len(latencies)
 }
 
 // Adjust changes the number of slots and the rate if that is due. It reports whether the number has changed.
 func (l *SlotLimiter) Adjust(now time.Duration) (changed bool) {
 	l.window.expire(now - maxAge)
-	p99, known := l.P99()
-	slots := l.slots
-	switch since := now - l.changedAt; {
-	case known && p99 > l.limits.Target:
-		if since >= shrinkInterval && l.newSamples >= MinSamples {
-			slots = max(l.limits.MinSlots, slots/2)
-		}
-	case known && float64(p99) > growBelow*float64(l.limits.Target):
-	case since >= growInterval:
-		slots = min(l.limits.MaxSlots, slots+1)
-	}
+	l.recent.expire(now - recentAge)
+	slots := l.nextSlots(now - l.changedAt)
 	changed = slots != l.slots
 	if changed {
 		l.slots, l.changedAt, l.newSamples = slots, now, 0
+		l.recent.expire(never)
 	}
-	l.pacer.adjust(now, l.limit())
+	l.pacer.adjust(now, max(l.limit(), l.pacer.start)) // when the slots come back, work begins as usual
 	l.nextCheck = l.pacer.next()
 	if slots < l.limits.MaxSlots {
 		l.nextCheck = now + shrinkInterval
 	}
 	return changed
+}
+
+// nextSlots returns the number of slots at some time after their latest change. A high p99 counts only as far as the recent
+// requests confirm it, so each slow request causes at most one halving.
+func (l *SlotLimiter) nextSlots(sinceChange time.Duration) int {
+	var latency time.Duration
+	if p99, known := l.P99(); known {
+		latency = min(p99, l.recent.percentile(percentile))
+	}
+	headroom := growBelow * float64(l.limits.Target) / float64(max(1, latency))
+	switch {
+	case latency > l.limits.Target && sinceChange >= shrinkInterval && l.newSamples >= MinSamples:
+		return max(l.limits.MinSlots, l.slots/2)
+	case headroom >= 1 && sinceChange >= growInterval:
+		// Even a latency that grows in proportion to the slots allows this many.
+		allowed := max(float64(l.slots)*headroom, float64(l.slots+1))
+		return int(min(allowed, float64(l.limits.MaxSlots)))
+	}
+	return l.slots
 }
 
 // Next returns when Adjust is due without a new latency. It is never on a node without work and with

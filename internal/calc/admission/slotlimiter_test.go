@@ -35,9 +35,9 @@ func TestSlotsShrinkAndGrow(t *testing.T) {
 		t.Errorf("slots %v just below the target; want no change", got)
 	}
 	for second := range 9 {
-		feed(l, time.Duration(4+second)*time.Second, 20*time.Millisecond)
+		feed(l, time.Duration(4+second)*time.Second, 75*time.Millisecond)
 		if want := 2 + second; l.Slots() != want {
-			t.Errorf("%d slots after %d s well below the target; want %d", l.Slots(), second+1, want)
+			t.Errorf("%d slots after %d s a little further below the target; want %d", l.Slots(), second+1, want)
 		}
 	}
 	if l.Next() != never {
@@ -75,23 +75,45 @@ func TestOneSlowRequestInAHundred(t *testing.T) {
 	}
 }
 
-// TestSlotsComeBackWithoutRequests checks that all slots come back when the last requests are
-// too old to count.
+// The slow requests of a stall stay among the latest thousand for five seconds here.
+func TestOneStallHalvesTheSlotsOnce(t *testing.T) {
+	n := newModelNode()
+	n.serve(0.1)
+	n.run(time.Minute)
+	n.Add(n.now, slices.Repeat([]time.Duration{200 * ms}, 40), Work{})
+	if n.run(time.Second); n.Slots() != 5 {
+		t.Errorf("%d slots a second after the stall; want 5", n.Slots())
+	}
+	if n.run(500 * ms); n.Slots() != 10 {
+		t.Errorf("%d slots after a second of fast requests; want 10", n.Slots())
+	}
+}
+
+func TestFewSlowClientsKeepTheSlotsDown(t *testing.T) {
+	l := NewSlotLimiter(limits())
+	for now := time.Duration(0); now < time.Minute; now += 100 * ms {
+		if now%(500*ms) == 0 {
+			l.Add(now, []time.Duration{500 * ms}, Work{})
+		}
+		if l.Adjust(now); now > 20*time.Second && l.Slots() != 1 {
+			t.Fatalf("%d slots at %v; want 1", l.Slots(), now)
+		}
+	}
+}
+
 func TestSlotsComeBackWithoutRequests(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	feed(l, time.Second, time.Second)
 	if l.Slots() != 1 {
 		t.Fatalf("%d slots; want 1", l.Slots())
 	}
-	steps := 0
-	for l.Next() != never {
+	for l.Next() < 3500*ms {
 		now := l.Next()
-		l.Adjust(now)
-		if steps++; steps > 1000 || now < 20*time.Second && l.Slots() > 1 {
-			t.Fatalf("%d slots at %v, after %d checks", l.Slots(), now, steps)
+		if l.Adjust(now); now < 2500*ms && l.Slots() > 1 {
+			t.Fatalf("%d slots at %v; want 1", l.Slots(), now)
 		}
 	}
-	if l.Slots() != 10 {
-		t.Errorf("%d slots after the last check; want 10", l.Slots())
+	if p99, _ := l.P99(); l.Slots() != 10 || p99 < time.Second {
+		t.Errorf("%d slots and a p99 of %v; want 10, and still the p99 of the latest requests", l.Slots(), p99)
 	}
 }

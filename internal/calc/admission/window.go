@@ -38,17 +38,8 @@ type sample struct {
 func newWindow(size int) window { return window{ring: make([]sample, size)} }
 
 // add adds a sample. In a full window it replaces the oldest one.
-func (w *window) add(now, latency time.Duration) { w.put(sample{at: now, bucket: bucketOf(latency)}) }
-
-// addSpread adds up to n samples of another window, at equal distances.
-func (w *window) addSpread(from *window, n int) {
-	n = min(n, from.count)
-	for i := range n {
-		w.put(from.ring[(from.oldest()+i*from.count/n)%len(from.ring)])
-	}
-}
-
-func (w *window) put(s sample) {
+func (w *window) add(now, latency time.Duration) {
+	s := sample{at: now, bucket: bucketOf(latency)}
 	if w.count == len(w.ring) {
 		w.dropOldest()
 	}
