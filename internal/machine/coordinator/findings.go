@@ -147,8 +147,8 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	return then(repair)
 }
 
-// skipIfMissing returns the result of a write with Options.IfExists that must not go on. Expired content counts as existing,
-// because another node may have extended it. A repeated write goes on, because the tombstone may be its own and need more votes.
+// skipIfMissing returns the result of a write with Options.IfExists that must not go on. A repeated write goes on, because
+// the tombstone may be its own and need more votes.
 func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Result, skipped bool) {
 	found := r.found.merged
 	if bug.On(bug.SkipByOwnCopy) {
@@ -158,7 +158,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 		return core.NotExecuted(code), true
 	}
 	isRepeated := r.repeat() != core.NoRepeat && !bug.On(bug.SkipRepeated)
-	if isRepeated || slices.ContainsFunc(found.Versions, func(v version.Version) bool { return !v.Tombstone }) {
+	if isRepeated || types.HasContent(found, false) {
 		return result, false
 	}
 	result = t.Result(core.CodeNotFound, core.NotWritten)

@@ -19,8 +19,8 @@ type Records interface {
 	DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int)
 	// DropEndedRows is DropEnded for rows only. done is false if it must be called again.
 	DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
-	// LacksSpace reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropEndedRows.
-	LacksSpace() bool
+	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropEndedRows.
+	IsNearlyFull() bool
 	EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
 	// adds them, up to the limit, and returns the bytes that it has read.
@@ -105,7 +105,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		x.pause = now.Mono + clockPause
 	case x.records.NextEnd() <= until:
 		x.drop(now, until, limit, out)
-	case x.records.LacksSpace() && now.Mono >= x.evictAt:
+	case x.records.IsNearlyFull() && now.Mono >= x.evictAt:
 		cost, done := x.records.EvictHidden(until, limit, out)
 		x.budget.charge(now.Mono, admission.MessageCost+cost)
 		if done {
@@ -155,7 +155,7 @@ func (x *Expiry) due() time.Duration {
 	if x.records.BuildsRows() || x.records.BuildsDue() || x.pause == core.Never {
 		return x.pause
 	}
-	if x.records.LacksSpace() {
+	if x.records.IsNearlyFull() {
 		return min(max(x.pause, x.evictAt), x.dropDue())
 	}
 	return x.dropDue()

@@ -112,8 +112,8 @@ func (r *Replica) RemoveVersions(key core.Key, versions version.Clock, out *core
 	}
 }
 
-// LacksSpace reports whether the node is nearly full.
-func (r *Replica) LacksSpace() bool { return r.space.NearlyFull }
+// IsNearlyFull reports whether the node is nearly full.
+func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
 
 // EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
 // instead of waiting for a removal round, which a dead member can block. done is true after the last partition.

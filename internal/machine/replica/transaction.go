@@ -66,7 +66,7 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
 		return false
 	}
-	return !types.HasExpired(t.set, s.If.Has(types.IfNoCollection))
+	return !types.HasContent(t.set, s.If.Has(types.IfNoCollection))
 }
 
 // senderForesees reports whether the sender can tell from the snapshot that a step has failed. It cannot if an earlier step

@@ -18,9 +18,9 @@ const (
 	keptLivesUnsure = 32
 )
 
-// HasExpired reports whether a key that reads as missing still has content that another node may have extended. With onlyValues,
-// sets and maps do not count.
-func HasExpired(set version.Siblings, onlyValues bool) bool {
+// HasContent reports whether a key has anything but tombstones. Expired content counts, because another node may have extended it.
+// With onlyValues, sets and maps do not count.
+func HasContent(set version.Siblings, onlyValues bool) bool {
 	return !bug.On(bug.RemovalSkipsHidden) && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
 		return !v.Tombstone && (!onlyValues || !v.LifeOf().IsCollection())
 	})

@@ -81,9 +81,9 @@ func (w *writer) link() {
 	}
 }
 
-// separate says that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
+// persistNewLife writes that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
 // life would give the old TTL to the new one.
-func (w *writer) separate() {
+func (w *writer) persistNewLife() {
 	wasEmptied := func(l version.Span) bool { return l.Life.IsCollection() && l.Expires > w.content.at }
 	if w.begins() && slices.ContainsFunc(w.content.spans, wasEmptied) && !bug.On(bug.JoinEmptied) {
 		w.writes = append(w.writes, w.stamp.endOf(w.life))

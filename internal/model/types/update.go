@@ -239,7 +239,7 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 	}
 	w.link()
 	if s.Expires == 0 {
-		w.separate()
+		w.persistNewLife()
 	}
 	var times [version.UsualLives]int64
 	r := w.result(number)

@@ -21,7 +21,7 @@ func del(c *call, args [][]byte) {
 	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
 	removeFound := func(r *request) {
-		if r.typ() == types.None && !types.HasExpired(r.result.Set, false) {
+		if r.typ() == types.None && !types.HasContent(r.result.Set, false) {
 			return
 		}
 		deleted(r)
