@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"cmp"
+	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -10,6 +12,9 @@ import (
 
 // A new expiry, or a change of one field, is a small part of its key, and other owners nearly always have the rest. So they first
 // get only the difference, with the digest of the whole set. An owner whose merge has another digest refuses it, and gets the whole set.
+
+// contendedFor is how long after a write of another node a change is sent as a whole. It is many times the duration of a write.
+const contendedFor = 50 * time.Millisecond
 
 // replication is what a write sends to other owners.
 type replication struct {
@@ -21,13 +26,13 @@ type replication struct {
 }
 
 // replicationOf returns what is sent for a write that this node has minted.
-func (r *request) replicationOf(res *core.LocalResult) replication {
+func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication {
 	whole := replication{set: res.Set}
 	isSmall := res.Set.Size() < cmp.Or(r.c.config.DigestBytes, digestBytes)
 	if r.Update == nil || r.Update.IsTransaction() || isSmall || r.c.view.Agreed < core.FormatDifferences {
 		return whole
 	}
-	if res.Partial || !res.Previous.Equal(r.found.own) { // other writes are under way, so the owners probably differ
+	if res.Partial || r.hasOtherWriters(now, res.Previous) {
 		return whole
 	}
 	difference := res.Set.Since(res.Previous)
@@ -35,6 +40,13 @@ func (r *request) replicationOf(res *core.LocalResult) replication {
 		return whole
 	}
 	return replication{set: res.Set, difference: difference, digest: core.DigestOf(res.Set)}
+}
+
+// hasOtherWriters reports whether another node has just written the key. Then the owners probably differ.
+func (r *request) hasOtherWriters(now core.Now, set version.Siblings) bool {
+	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
+		return v.Dot.Actor.Node != r.c.shard.Self && (now.Wall-time.Duration(v.Timestamp)).Abs() < contendedFor
+	})
 }
 
 // forOwner returns the fields Set and Whole of a message to an owner.

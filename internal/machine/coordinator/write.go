@@ -127,7 +127,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
 	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
 	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
-	w.replication, w.context, w.number, w.stamp = r.replicationOf(&res), res.Context, res.Number, r.c.view.Stamp()
+	w.replication, w.context, w.number, w.stamp = r.replicationOf(now, &res), res.Context, res.Number, r.c.view.Stamp()
 	if r.Options.Previous {
 		w.previous = res.Previous
 	}

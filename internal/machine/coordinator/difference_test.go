@@ -1,0 +1,57 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// persistLarge removes the TTL of a value of 1 KiB that node b has written some time ago. It returns the message to b.
+func persistLarge(t *testing.T, agreed core.Format, age time.Duration) (*bench, core.Envelope) {
+	b := newBench(t, "a", 3)
+	live := []*ring.Layout{b.Coordinator.view.ReadLayout()}
+	b.setView(&core.View{Self: "a", Cluster: 1, Agreed: agreed, Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}})
+	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	stored, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: int64(b.now.Wall - age), Data: make([]byte, 1<<10)})
+	b.submit(b.update(true, types.None, types.Change{Action: types.End}))
+	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: stored})
+	b.commit()
+	return b, b.take("b")
+}
+
+func TestWhenOwnersGetOnlyADifference(t *testing.T) {
+	for name, c := range map[string]struct {
+		agreed   core.Format
+		age      time.Duration
+		versions int
+	}{
+		"one writer":      {core.FormatDifferences, time.Second, 1},
+		"several writers": {core.FormatDifferences, ms, 2},
+		"older members":   {core.FormatRounds, time.Second, 2},
+	} {
+		_, e := persistLarge(t, c.agreed, c.age)
+		if m := e.Msg.(*core.Apply); len(m.Set.Versions) != c.versions || (m.Whole != 0) != (c.versions == 1) {
+			t.Errorf("%s: the owner gets %d versions and the digest %x; want %d versions", name, len(m.Set.Versions), m.Whole, c.versions)
+		}
+	}
+}
+
+func TestOwnerThatRefusesADifferenceGetsTheWholeSet(t *testing.T) {
+	b, first := persistLarge(t, core.FormatDifferences, time.Second)
+	b.take("c")
+	for range 2 { // the network repeats the refusal
+		b.answer(first, &core.Refused{Why: core.RefusedDifference})
+	}
+	b.silent()
+	second := b.take("b")
+	if m := second.Msg.(*core.Apply); len(b.sent) > 0 || m.Whole != 0 || core.DigestOf(m.Set) != first.Msg.(*core.Apply).Whole {
+		t.Errorf("the owner gets %+v, and %d further messages are sent", m, len(b.sent))
+	}
+	if b.answer(second, &core.Applied{}); b.result().Code != core.CodeOK {
+		t.Error("the write fails")
+	}
+}
