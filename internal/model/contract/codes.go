@@ -46,8 +46,8 @@ const (
 	CodeQuorum
 	// CodeTimeout means that the time limit has passed. Retry, if the outcome allows it.
 	CodeTimeout
-	// CodeOverloaded means that the node cannot take more requests, bodies or hints. Nothing was done. Retry
-	// with growing pauses.
+	// CodeOverloaded means that the node has reached a limit on requests, on memory for their bodies, or on writes that it
+	// keeps for unreachable nodes (hints). Nothing was done. Retry with growing pauses.
 	CodeOverloaded
 	// CodeTooManySiblings means that the key would have more than 100 siblings. Each put without a context
 	// adds one. Overwrite the key, or read it and write the merged value with the context of the read.
@@ -56,11 +56,11 @@ const (
 	// more than 10,000 members or fields. Merge the siblings, or remove members or fields.
 	CodeSetTooLarge
 	// CodeClockTooLong means that the vector clock of the key has 1,000 entries, which is too long for another
-	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only
-	// unused entries count, which the nodes remove like tombstones. The status shows what blocks that.
+	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only entries
+	// whose content no longer exists count. The nodes remove these entries in the background, and their status shows what delays the removal.
 	CodeClockTooLong
-	// CodeNotReady means that the node has no layout yet, its disk hangs, its datacentre is leaving, or it has not compared its clock
-	// with its peers for a request that depends on a TTL. Nothing was written. Ask another node.
+	// CodeNotReady means that the node does not know yet which nodes store the key, its disk hangs, or its datacentre is leaving. A request
+	// that depends on a TTL also gets this code until the node has compared its clock with its peers. Nothing was written. Ask another node.
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.
 	CodeStopped
@@ -76,7 +76,7 @@ const (
 	// CodeUnsupported means that a member may run a release that does not know the operation. Nothing was
 	// written. Upgrade all nodes, and start or remove those that are down.
 	CodeUnsupported
-	// CodeStale means that the nodes that can be reached miss a write that the client has seen. Retry the
+	// CodeStale means that no reachable node has a write that the client has already seen. Retry the
 	// read, or accept an older state by reading without a session, WithSeen or Dynamo-Seen.
 	CodeStale
 	// CodeWrongType means that the key is a value, a set or a map, and the request is for another type.

@@ -24,8 +24,8 @@ func (v verdicts) isHidden(typ Type, item Item) bool {
 	return !item.Increment && showsOnePut && v.shows(item.Field, false)
 }
 
-// mayBeRemoved reports whether a removal may have seen an item of write i: "Changes that have not reached the replicas that the
-// delete reads survive the delete."
+// mayBeRemoved reports whether a removal may have seen an item of write i: "A change that has not reached these replicas
+// survives the delete."
 func (v verdicts) mayBeRemoved(i int, item Item) bool {
 	w := &v.Writes[i]
 	return v.Any(func(n int, r *Write) bool {
