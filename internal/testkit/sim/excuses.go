@@ -96,7 +96,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		readerClock: {
 			"reader-clock", "one read", "at a node that has not noticed its wrong clock, or in a list",
-			"runbook.md", "Key lists, backups, and reads at a node that has not yet noticed its wrong clock still use that clock to decide what has expired.",
+			"runbook.md", "Until the node notices that its clock is wrong, its reads use that clock to decide what has expired. Its key lists and backups use the wrong clock even after it has noticed.",
 		},
 		writerClock: {
 			"writer-clock", "a key with a TTL", "once a node has changed it that could not compare its wrong clock",
@@ -108,7 +108,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		voteOfOldRelease: {
 			"vote-of-old-release", "a restored disk that votes", "if it was copied with the format of release 0.3",
-			"upgrade.md", "While a downgrade to 0.3 is still possible, votes have no numbers, so a node that starts from a recent copy of its disk can vote although it has lost votes.",
+			"upgrade.md", "While a downgrade to 0.3 is still possible, the cluster may not detect a node that starts from a recent copy of its disk. That node can vote on guarded keys although it has forgotten some of its earlier votes.",
 		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
@@ -136,7 +136,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		twoLayouts: {
 			"two-layouts", "a sloppy write with two failed owners", "during a layout change",
-			"design.md", "During a layout change, a write needs W votes in both layouts, and a fallback votes for only one owner, so the write can need more than W nodes.",
+			"design.md", "During a layout change, a write needs W acknowledgements in the old layout and W in the new layout. A fallback acts for only one owner, so the write can need more than W nodes.",
 		},
 		clockRefusal: {
 			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 15 s after",

@@ -57,7 +57,7 @@ func (v verdicts) mayApply(n, i int) bool {
 		removesTTL := func(k int, r *Write) bool { return r.Expiry == Never && !r.Seen.Has(n) && !e.Seen.Has(k) }
 		return !e.RemovesAll && v.Any(removesTTL) // it may have replaced the extension, and loses against write n
 	}
-	return !v.isDeletedBetween(n, i) // an expiry "includes what a node has added without having heard of the TTL."
+	return !v.isDeletedBetween(n, i) // "Even content that a node has added without knowing of the TTL expires with the key."
 }
 
 // isDeletedBetween reports whether a put or delete has removed the whole key, and so its TTL, between two writes.
@@ -95,10 +95,11 @@ func (v verdicts) reaches(o *Write, n, i int) bool {
 		return true
 	case w.RemovesAll:
 		return false
-	case w.Type == Value && !knowsLife: // "In a counter, a life does not extend an older one."
+	case w.Type == Value && !knowsLife: // "In a counter, a newer life does not delay the expiry of an older life."
 		return false
 	}
-	return !v.Any(func(d int, r *Write) bool { // "A life that was emptied before a node knew of both extends nothing."
+	// "If one of two lives was emptied before a node knew of both, the emptied life does not delay the other life's expiry."
+	return !v.Any(func(d int, r *Write) bool {
 		beforeAll := o.Seen.Has(d) && w.Seen.Has(d) && r.precedes(e)
 		afterBoth := o.precedes(r) && (knowsLife || r.Seen.Has(n) && r.Seen.Has(i))
 		return r.mayEmptyKey() && !beforeAll && !afterBoth
