@@ -30,8 +30,9 @@ type Config struct {
 	// Replicas that must store a write, at least 1 and at most N; dynamo layout set overrides it
 	// (default 2).
 	W int
-	// Default quorum: sloppy, strict or each; in a sloppy one, fallbacks may vote for
-	// unreachable owners; each means a strict one in each datacentre (default sloppy).
+	// Default quorum: sloppy, strict or each; with sloppy, fallbacks may act for unreachable
+	// owners; with strict, only owners count; each needs a strict quorum in every datacentre
+	// (default sloppy).
 	//
 	// Fallbacks keep writes going while any W nodes can be reached. They deliver to the owners
 	// what these have missed. A request can choose another quorum.
@@ -97,8 +98,8 @@ type Config struct {
 	// This finds damage on the disk before anybody reads it. The other owners replace the lost
 	// records. It is background work, which Admission limits.
 	ScrubInterval time.Duration
-	// When a write counts as stored: always or interval; always means when it is on the disk,
-	// interval means up to a second earlier (default always).
+	// When a write counts as stored: always or interval; with always, after it is synced to the
+	// disk; with interval, up to a second before it is synced (default always).
 	//
 	// With interval, writes are faster, but a write is lost if all nodes that acknowledged it
 	// crash within that second.
@@ -154,7 +155,7 @@ type Config struct {
 	// Additional host:port for clients of Redis, such as :6379; if empty, they use the main
 	// address.
 	RedisAddr string
-	// Whether database 0 of Redis takes NX, XX and scripts: off or local; local is unsafe for
+	// Whether database 0 of Redis accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).
 	RedisConditions string
@@ -170,8 +171,8 @@ type Config struct {
 	// A new node without seeds forms a cluster of its own. If it gets seeds later, it joins their
 	// cluster only while it is alone and has no keys. Up to 256 addresses are allowed.
 	Seeds []string
-	// Number of equal new nodes that form a cluster together, between 2 and 1024, or 0 (off);
-	// all of them need the same number and list of addresses to join.
+	// Number of new nodes that wait for each other and then form a cluster, between 2 and 1024,
+	// or 0 (off); give all of them the same number, and the same addresses to join.
 	//
 	// They serve requests when all of them have joined. A node that finds a cluster joins it,
 	// whatever the number is.
@@ -255,13 +256,13 @@ type Config struct {
 	// File with the certificate authorities of nodes and clients; if empty, nodes need a
 	// certificate that the system trusts, and clients need none.
 	TLSCA string
-	// Refuse messages of nodes without a certificate that names the node; clients cannot send
-	// any then.
+	// Accept messages between nodes only with a certificate that names the sending node, so that
+	// clients cannot impersonate nodes.
 	//
 	// The certificate has the node's ID as a URI name, such as dynamo://node/n1.
 	NodeCertificates bool
-	// Also accept connections without TLS, and use them to nodes without TLS; only while a
-	// cluster moves to TLS.
+	// Also accept connections without TLS, and connect without TLS to nodes that have no TLS;
+	// use it only while a cluster moves to TLS.
 	TLSOptional bool
 
 	// TLS encrypts all connections, of clients and between nodes, in place of the files above. It
@@ -295,8 +296,8 @@ type AdmissionConfig struct {
 	MaxSlots int
 	// Number of latest requests for the p99 latency, between 10 and 100000 (default 1000).
 	Window int
-	// Limit for background work, in bytes a second: for each slot at least 65536, or 0 (the
-	// latency of requests sets the rate).
+	// Limit for background work, in bytes a second; the limit divided by Admission.MaxSlots must
+	// be at least 65536, or 0 (the latency of requests sets the rate).
 	//
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64
@@ -318,13 +319,14 @@ type RoomConfig struct {
 	// Free disk space below which a node warns, in bytes, at least Room.FullBytes (default
 	// 21474836480).
 	LowBytes int64
-	// The same as a share of the total; the lower limit applies; at least Room.FullShare and
-	// below 1 (default 0.15).
+	// Free share of the disk below which a node warns, if that is less than Room.LowBytes; at
+	// least Room.FullShare and below 1 (default 0.15).
 	LowShare float64
 	// Free disk space below which a node refuses writes except deletes, in bytes, at least 0
 	// (default 2147483648).
 	FullBytes int64
-	// The same as a share of the total; the lower limit applies; at least 0 (default 0.05).
+	// Free share of the disk below which a node refuses writes except deletes, if that is less
+	// than Room.FullBytes; at least 0 (default 0.05).
 	FullShare float64
 }
 

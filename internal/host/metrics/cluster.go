@@ -21,7 +21,7 @@ func clusterFamilies(r *Reading) []family {
 		gauge("isolated", boolValue(r.Status.Isolated), "1 if there are other members and none answers this node, otherwise 0."),
 		gauge("under_replicated", boolValue(r.Status.UnderReplicated), "1 if the layout has fewer than N nodes, otherwise 0."),
 		gauge("layout_version", r.Status.Layouts.Stamp().Layout.Number, "Number of the newest layout; 0 means that there is none."),
-		gauges("datacentre_info", "Always 1. The label is the datacentre of this node, if each has its own copies and layouts, otherwise empty.",
+		gauges("datacentre_info", "Always 1. The label is the datacentre of this node. It is empty unless each datacentre has its own replicas.",
 			[]string{"datacentre"}, func(emit emitValue) { emit(1, r.Status.Decisions.Home) }),
 		gauge("layouts_live", len(r.Status.Layouts.Live), "Live layouts: 2 during a layout change, otherwise 1."),
 		gauge("transfer_partitions_pending", r.Status.PullsLeft, "Partitions that this node must still copy for the new layout."),

@@ -20,7 +20,7 @@ func connectionFamilies(r *Reading) []family {
 		gauge("client_connections", r.Connections.Open, "Open client connections, over HTTP and gRPC."),
 		gauge("client_connections_limit", r.Connections.Limit, "Limit for client connections; 0 means no limit."),
 		counter("client_connections_closed_total", r.Connections.Closed, "Idle client connections that were closed at the connection limit, so that new ones could be accepted."),
-		gauge("last_plain_connection_time_seconds", unix(r.Connections.LastPlain), "When a connection without TLS was last open, also one of a node, in seconds since 1970; 0 means never."),
+		gauge("last_plain_connection_time_seconds", unix(r.Connections.LastPlain), "When a client or a peer last had an open connection without TLS, in seconds since 1970; 0 means never."),
 		gauge("certificate_end_time_seconds", unix(r.TLS.Until), "When others stop accepting the certificate of this node, in seconds since 1970; 0 means that there is none."),
 		gauge("client_certificate_end_time_seconds", unix(firstClientEnd), "Earliest expiry of the certificates that clients of this node use, in seconds since 1970; 0 means that there are none. The command dynamo status names those that expire soon."),
 		gauge("certificate_files_unusable", boolValue(r.TLS.Fault != ""), "1 if certificate files have changed and cannot be used, so that the node keeps its certificate, otherwise 0."),

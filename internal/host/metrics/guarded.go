@@ -9,9 +9,9 @@ func guardedFamilies(r *Reading) []family {
 		gauge("guarded_copies_lacking", st.Lacking, "Copies of guarded keys that live owners have missed, in the whole cluster. They catch up in the background."),
 		gauge("guarded_owners_behind", len(st.Behind), "Live owners that lack copies of guarded keys, or have not compared them since their start."),
 		counter("guarded_rounds_total", c.Rounds, "Rounds for guarded keys that this node has led to a result, including reads. One round serves all waiting requests for a key."),
-		counter("guarded_conflicts_total", c.Conflicts, "Tries of rounds that have lost against a round of another node."),
+		counter("guarded_conflicts_total", c.Conflicts, "Attempts to agree on a guarded key that failed because another node made a competing attempt."),
 		counter("guarded_forwards_total", c.Forwarded, "Requests for guarded keys that this node has passed to an owner."),
-		counter("guarded_forwards_repeated_total", c.Repeated, "Times that this node has asked a further owner, because one has not answered."),
+		counter("guarded_forwards_repeated_total", c.Repeated, "Times that this node has forwarded a request for a guarded key to another owner, because the previous owner did not answer."),
 		counter("guarded_keys_copied_total", c.Copied, "Guarded keys that this node has copied as a new owner."),
 		counter("guarded_keys_erased_total", c.Erased, "Records of guarded keys that were deleted or have expired, and that this node has removed."),
 	}

@@ -5,8 +5,8 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 // limitFamilies returns the metrics of limits and queues. make docs copies this list of the values of
 // the label limit:
 //
-//   - client_queue: 4096 client requests wait for one event loop, or as many as can start soon. The
-//     client gets the error overloaded.
+//   - client_queue: 4096 client requests wait for one event loop, or fewer if its shard is overloaded.
+//     The client gets the error overloaded.
 //   - requests: 16384 client requests run in one shard. The client gets the error overloaded.
 //   - under_way: Client requests are slow, and a shard has as many running and waiting requests as it
 //     can answer soon. The client gets the error overloaded.
@@ -21,9 +21,9 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 //     keys.
 //   - siblings: A put would leave more than 100 siblings, and is refused.
 //   - set_bytes: A put would leave siblings of more than 32 MiB together, and is refused.
-//   - clock_entries: A put that leaves siblings would add an entry to a clock that has 1000, and is
-//     refused. So is an addition to a counter, set or map with 1000 unused entries. Removals, and writes
-//     that replace all siblings, are not.
+//   - clock_entries: A put that leaves siblings is refused, because it would add an entry to a clock
+//     that has 1000 entries. An addition to a counter, set or map is refused at 1000 unused entries.
+//     Removals, and writes that replace all siblings, still work.
 //   - hint_bytes: Hints use --max-hint-bytes. Another node is asked to store the hint.
 //   - storage: The node is full. It refuses writes and hints, but not deletes.
 //   - members: A new member would exceed the limit of 1024, and is not added.

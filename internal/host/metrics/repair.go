@@ -42,14 +42,14 @@ func forgettingFamilies(r *Reading) []family {
 		gauge("forgetting_keys_waiting", r.Status.Forgetting.Waiting, "Tombstones that all nodes that may store them have confirmed, and that are removed after 7 minutes if nothing changes."),
 		counter("forgetting_rounds_cancelled_total", r.Status.Forgetting.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
 		gauge("forgetting_blocked", boolValue(r.Status.Forgetting.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
-		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that it waits for, or is empty.",
+		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that delays the removal, or is empty.",
 			[]string{"peer"}, func(emit emitValue) { emit(overdue.Seconds(), string(f.OverdueFor)) }),
 		gauges("forgetting_paused", "1 while a layout change or an unfinished upgrade pauses the removal of deleted and expired keys, otherwise 0.",
 			[]string{"reason"}, func(emit emitValue) {
 				emit(boolValue(f.Pause == core.PausedForLayout), nodestatus.PausedForLayout)
 				emit(boolValue(f.Pause == core.PausedForUpgrade), nodestatus.PausedForUpgrade)
 			}),
-		counter("lost_data_total", r.Status.Alarms.LostData, "Sibling sets which show that this node's disk has lost acknowledged data."),
+		counter("lost_data_total", r.Status.Alarms.LostData, "Times that a peer or a client knew a write of this node that the node no longer has, which means that its disk has lost data."),
 		counter("conflicts_total", r.Status.Alarms.Conflicts, "Sibling sets that were refused because one dot had two different values."),
 	}
 }

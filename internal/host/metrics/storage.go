@@ -9,14 +9,14 @@ func storageFamilies(r *Reading) []family {
 	return []family{
 		gauge("keys", r.Counters.Keys, "Keys that this node stores, without deleted ones, as estimated from a sample; usually within 5 %."),
 		counter("ended_values_dropped_total", r.Counters.Dropped, "Copies of expired values whose data this node has dropped."),
-		counter("expired_evicted_by_writes_total", r.Counters.Evictions.ByWrites, "Expired lives of counters, sets and maps that a write has destroyed before all nodes confirmed their expiry."),
+		counter("expired_evicted_by_writes_total", r.Counters.Evictions.ByWrites, "Expired lives of counters, sets and maps that a write has destroyed before all nodes confirmed their expiry. A life is the content that a key gets from its creation until it expires."),
 		counter("expired_evicted_for_space_total", r.Counters.Evictions.ForSpace, "Copies of sets and maps whose expired content this node has dropped because it is nearly full."),
 		gauge("partition_keys_max", r.Counters.LargestPartition, "Keys in this node's largest partition, with rows and tombstones. A large collection raises it."),
 		counter("range_skipped_rows_total", r.Counters.SkippedRows, "Deleted and expired rows that ranges had to read."),
 		gauge("storage_keys", r.Storage.Keys, "Keys in the storage engine, including the node's own records; -1 means that the engine does not count them."),
 		gauge("storage_disk_bytes", r.Storage.DiskBytes, "Bytes of the engine's files, including unused data that is not yet removed."),
 		gauge("storage_log_bytes", r.Storage.LogBytes, "Bytes in the engine's log that are not yet in a table."),
-		gauge("storage_free_bytes", r.Status.Space.Left, "Free space of the file system, or below --max-memory-bytes; 0 means that it is not measured."),
+		gauge("storage_free_bytes", r.Status.Space.Left, "Free space of the file system, or with the engine memory the unused part of --max-memory-bytes; 0 means that it is not measured."),
 		gauge("storage_total_bytes", r.Status.Space.Total, "Total space for data; 0 means that it is not measured."),
 		gaugesBy("storage_room_mark_bytes", "Free space below which the state becomes low or full.",
 			"state", map[string]uint64{core.SpaceLow.String(): r.Status.Space.Low, core.SpaceFull.String(): r.Status.Space.Full}),
@@ -42,7 +42,7 @@ func storageFamilies(r *Reading) []family {
 		gauge("storage_compaction_debt_bytes", r.Storage.CompactionDebt, "Estimated bytes that the storage engine still has to compact."),
 		gauge("storage_read_amplification", r.Storage.Levels, "Highest number of tables that one read may need."),
 		gauge("storage_level0_tables", r.Storage.Level0, "Tables in level 0 (engine pebble)."),
-		counters("storage_stalls_total", "Times that commits had to wait for the storage engine. The reason memory means that the disk is slower than the writes, and tables that compaction is.",
+		counters("storage_stalls_total", "Times that commits had to wait for the storage engine. The reason memory means that the disk is slower than the writes, and the reason tables means that compaction is slower than the writes.",
 			[]string{"reason"}, func(emit emitValue) {
 				stalls(r, func(reason string, s storage.Stalls) { emit(float64(s.Count), reason) })
 			}),

@@ -56,7 +56,7 @@ func replication() []Setting {
 		setting("W", "w", 2, atLeast(1),
 			"replicas that must store a write, %s and at most N; dynamo layout set overrides it"),
 		setting("Quorum", "quorum", "sloppy", oneOf("sloppy", "strict", "each"),
-			"default quorum: %s; in a sloppy one, fallbacks may vote for unreachable owners; each means a strict one in each datacentre"),
+			"default quorum: %s; with sloppy, fallbacks may act for unreachable owners; with strict, only owners count; each needs a strict quorum in every datacentre"),
 		setting("MinR", "min-r", 0, atLeast(0),
 			"fewest replicas with which a read succeeds if no more can be reached, %s and at most R; 0 means R"),
 		setting("MinW", "min-w", 0, atLeast(0),
@@ -91,7 +91,7 @@ func storing() []Setting {
 		setting("ScrubInterval", "scrub-interval", 7*day, orZero("off", between(time.Minute, 365*day)),
 			"time in which the node reads and checks all stored data once, %s"),
 		setting("Sync", "sync", "always", oneOf("always", "interval"),
-			"when a write counts as stored: %s; always means when it is on the disk, interval means up to a second earlier"),
+			"when a write counts as stored: %s; with always, after it is synced to the disk; with interval, up to a second before it is synced"),
 	}
 }
 
@@ -122,7 +122,7 @@ func requests() []Setting {
 		setting("RedisAddr", "redis-listen", "", nil,
 			"additional host:port for clients of Redis, such as :6379; if empty, they use the main address"),
 		setting("RedisConditions", "redis-conditions", "off", oneOf("off", "local").orAlias(""),
-			"whether database 0 of Redis takes NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
+			"whether database 0 of Redis accepts NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
 	}
 }
 
@@ -133,7 +133,7 @@ func cluster() []Setting {
 		setting("Seeds", "join", []string(nil), nil,
 			"addresses of nodes of the cluster to join"),
 		setting("Expect", "expect", 0, orZero("off", between(2, id.MaxMembers)),
-			"number of equal new nodes that form a cluster together, %s; all of them need the same number and list of addresses to join"),
+			"number of new nodes that wait for each other and then form a cluster, %s; give all of them the same number, and the same addresses to join"),
 		setting("AdvertiseAddr", "advertise-addr", "", nil,
 			"host:port at which other nodes reach this one; if empty, the listening address"),
 		setting("Zone", "zone", "", upToBytes(ring.MaxZoneBytes),
@@ -181,18 +181,18 @@ func background() []Setting {
 		setting("Admission.Window", "admission-window", slots.Window, between(admission.MinSamples, 100_000),
 			"number of latest requests for the p99 latency, %s"),
 		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("the latency of requests sets the rate", atLeast(int64(MinSlotBytes))),
-			"limit for background work, in bytes a second: for each slot %s"),
+			"limit for background work, in bytes a second; the limit divided by Admission.MaxSlots must be %s"),
 
 		setting("Room.Enabled", "room-enabled", true, nil,
 			"measure the free space of the disk or memory, and refuse writes if it is full"),
 		setting("Room.LowBytes", "room-low-bytes", int64(thresholds.Low.Bytes), atLeast[int64](0),
 			"free disk space below which a node warns, in bytes, at least Room.FullBytes"),
 		setting("Room.LowShare", "room-low-share", thresholds.Low.Share, atLeast(0.0),
-			"the same as a share of the total; the lower limit applies; at least Room.FullShare and below 1"),
+			"free share of the disk below which a node warns, if that is less than Room.LowBytes; at least Room.FullShare and below 1"),
 		setting("Room.FullBytes", "room-full-bytes", int64(thresholds.Full.Bytes), atLeast[int64](0),
 			"free disk space below which a node refuses writes except deletes, in bytes, %s"),
 		setting("Room.FullShare", "room-full-share", thresholds.Full.Share, atLeast(0.0),
-			"the same as a share of the total; the lower limit applies; %s"),
+			"free share of the disk below which a node refuses writes except deletes, if that is less than Room.FullBytes; %s"),
 	}
 }
 
@@ -261,8 +261,8 @@ func security() []Setting {
 		setting("TLSCA", "tls-ca", "", nil,
 			"file with the certificate authorities of nodes and clients; if empty, nodes need a certificate that the system trusts, and clients need none"),
 		setting("NodeCertificates", "node-certificates", false, nil,
-			"refuse messages of nodes without a certificate that names the node; clients cannot send any then"),
+			"accept messages between nodes only with a certificate that names the sending node, so that clients cannot impersonate nodes"),
 		setting("TLSOptional", "tls-optional", false, nil,
-			"also accept connections without TLS, and use them to nodes without TLS; only while a cluster moves to TLS"),
+			"also accept connections without TLS, and connect without TLS to nodes that have no TLS; use it only while a cluster moves to TLS"),
 	}
 }

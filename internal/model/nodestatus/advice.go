@@ -15,7 +15,7 @@ type Advice struct {
 	Remove []string `json:"remove,omitempty"` // the dead members that it can remove
 	// Force means that they can only be removed together and by force, which may lose acknowledged writes.
 	Force      bool `json:"force,omitzero"`
-	AcceptLoss bool `json:"accept_loss,omitzero"` // guarded keys have lost too many disks, and it can let them go on
+	AcceptLoss bool `json:"accept_loss,omitzero"` // guarded keys have lost too many disks, and this node would allow layout accept-loss
 	// RemoveDatacentres has the datacentres in which no node answers, and that it can remove by force.
 	RemoveDatacentres []string `json:"remove_datacentres,omitempty"`
 }

@@ -17,7 +17,7 @@ type Availability struct {
 	Available bool `json:"available"`
 	// Ordinary means the same without guarded keys. Both are false if the node refuses all TTLs because of its clock.
 	Ordinary bool `json:"ordinary"`
-	// Reduced means that some of them work only with a reduced quorum.
+	// Reduced means that some reads or writes work only with a reduced quorum.
 	Reduced bool    `json:"reduced,omitzero"`
 	Reads   Margin  `json:"reads"`             // with the node's settings; a read needs at least one filled owner
 	Writes  Margin  `json:"writes"`            // with the node's settings
@@ -28,8 +28,8 @@ type Availability struct {
 
 // Margin says how close one kind of request is to failing. A node that refills counts as not filled for all its partitions.
 type Margin struct {
-	Unavailable int `json:"unavailable"` // partitions in which it fails
-	MayFail     int `json:"may_fail"`    // further nodes, whichever they are, without which it works in all partitions
+	Unavailable int `json:"unavailable"` // the partitions in which such requests fail
+	MayFail     int `json:"may_fail"`    // how many more nodes may fail, whichever they are, while such requests still work in all partitions
 }
 
 // Policy has the settings of a node for requests that do not choose their quorum, as in coordinator.Config.

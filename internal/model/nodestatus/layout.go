@@ -27,9 +27,9 @@ type Progress struct {
 	// WaitsFor has the members that the cluster waits for. If there are none and the phase is
 	// stable, no change is under way.
 	WaitsFor []Wait `json:"waits_for"`
-	Removed  int    `json:"removed"`           // data directories that were removed from the cluster
+	Removed  int    `json:"removed"`           // the number of data directories that were removed from the cluster
 	MayStop  Stop   `json:"may_stop,omitzero"` // the node that may stop, and until when; absent if none may
-	// Datacentre is the one that these fields are about, if each datacentre has its own copies.
+	// Datacentre is the datacentre that the other fields describe, if each datacentre has its own copies.
 	Datacentre  string       `json:"datacentre,omitempty"`
 	Datacentres []Datacentre `json:"datacentres,omitempty"` // all that have their own copies
 	Advice      Advice       `json:"advice,omitzero"`
@@ -60,7 +60,7 @@ type Node struct {
 	Copying     int     `json:"copying,omitzero"`
 	Left        int     `json:"left,omitzero"`         // those of Copying that it has not copied yet
 	Replacement string  `json:"replacement,omitempty"` // takes over the partitions of a node that leaves
-	Delivered   bool    `json:"delivered"`             // the node stores nothing for others
+	Delivered   bool    `json:"delivered"`             // the node has no hints, and no keys that it does not own
 	Refill      *Refill `json:"refill,omitempty"`      // absent unless it copies its partitions to an empty disk
 	// Health is the status in the node's answer to /health, or silent if there was none. Only nodes with partitions have it, and
 	// only with all=true.

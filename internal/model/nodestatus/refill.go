@@ -11,9 +11,9 @@ import (
 // Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
 // process.
 type Refill struct {
-	Partitions     int    `json:"partitions"`                // that it had to copy
-	Left           int    `json:"left"`                      // those that it has not copied yet
-	Bytes          uint64 `json:"bytes"`                     // of the keys and values that it has copied
+	Partitions     int    `json:"partitions"`                // the partitions that the node had to copy
+	Left           int    `json:"left"`                      // the partitions that it has not copied yet
+	Bytes          uint64 `json:"bytes"`                     // the size of the keys and values that it has copied
 	BytesLeft      uint64 `json:"bytes_left,omitzero"`       // an estimate; absent until something was copied
 	BytesPerSecond uint64 `json:"bytes_per_second,omitzero"` // the recent rate
 	SecondsLeft    int64  `json:"seconds_left,omitzero"`     // an estimate; absent if there is none

@@ -21,12 +21,12 @@ type Status struct {
 	Cluster  string   `json:"cluster"`             // 16 hexadecimal digits; empty if the node has no cluster yet
 	Serving  bool     `json:"serving"`             // the node answers clients
 	WaitsFor string   `json:"waits_for,omitempty"` // why it does not serve
-	Members  []Member `json:"members"`             // without removed ones
+	Members  []Member `json:"members"`             // all members that have not been removed
 	Layout   Layout   `json:"layout"`
 	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
 	Availability *Availability `json:"availability,omitempty"`
 	Advice       Advice        `json:"advice,omitzero"`
-	// RemovedBy is a member that has removed this node by force. They belong to two clusters now.
+	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// NotJoined says why this node does not join the cluster of a seed, and what to do.
 	NotJoined       string `json:"not_joined,omitempty"`
@@ -83,9 +83,9 @@ type TLS struct {
 	Until   time.Time `json:"certificate_until,omitzero"` // when others stop accepting the certificate; absent if that is not known
 	Fault   string    `json:"fault,omitempty"`            // why changed files are not used
 	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
-	// Optional means that the node also accepts connections without TLS. LastPlain is when there was
-	// last one, if there was one since the start.
-	Optional  bool      `json:"optional,omitzero"`
+	// Optional means that the node also accepts connections without TLS.
+	Optional bool `json:"optional,omitzero"`
+	// LastPlain is when the node last had a connection without TLS. It is absent if there was none since the start.
 	LastPlain time.Time `json:"last_plain_connection,omitzero"`
 }
 
@@ -99,7 +99,7 @@ type Member struct {
 	// State is joining, active, leaving, left (it gave everything away and can be stopped for good) or spare
 	// (it has no partitions until it replaces another member).
 	State      string `json:"state"`
-	Partitions int    `json:"partitions"` // that it owns in the newest layout
+	Partitions int    `json:"partitions"` // the partitions that the member owns in the newest layout
 	// Breaker is the state of this node's circuit breaker for the member: closed, open or
 	// half-open. It is absent for this node itself.
 	Breaker string `json:"breaker,omitempty"`
@@ -109,7 +109,7 @@ type Member struct {
 	NeedsSalvage bool `json:"needs_salvage,omitzero"`
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
-	// Unplaced means that datacentres have their own replicas, but not the one that the member names.
+	// Unplaced means that the member's datacentre has no replicas, although other datacentres have their own.
 	Unplaced bool `json:"unplaced,omitzero"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
 	TooOld bool    `json:"too_old,omitzero"`
@@ -125,7 +125,7 @@ type Layout struct {
 	Name       string `json:"name"` // number and digest
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`   // N
-	R          int    `json:"r,omitzero"` // of requests that do not choose their own; absent without a layout
+	R          int    `json:"r,omitzero"` // the read quorum of requests that do not choose their own; absent without a layout
 	W          int    `json:"w,omitzero"` // like R
 	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
 	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
@@ -134,7 +134,7 @@ type Layout struct {
 
 // Transition counts the partitions that this node copies in the current layout change.
 type Transition struct {
-	Pulls int `json:"pulls"` // all of them
+	Pulls int `json:"pulls"` // the partitions that the node must copy in total
 	Left  int `json:"left"`  // those that are not copied yet
 	// Blocked has the suspected and dead members that the layout change waits for.
 	Blocked []string `json:"blocked,omitempty"`

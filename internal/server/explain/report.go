@@ -76,8 +76,8 @@ type Set struct {
 	Omitted  int               `json:"omitted,omitempty"` // number of siblings that are not listed because there are too many
 	Clock    map[string]uint64 `json:"clock"`
 	Dots     []Dot             `json:"dots,omitempty"` // single dots of the clock
-	// Digest is a hash of the whole set, including the values without a TTL. Nodes drop the others at
-	// different times.
+	// Digest is a hash of the whole set, including the values without a TTL. It leaves out the data of values
+	// with a TTL, because nodes drop that data at different times.
 	Digest string `json:"digest,omitempty"`
 }
 

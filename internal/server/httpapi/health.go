@@ -16,7 +16,7 @@ import (
 
 // healthJSON is the body of /health.
 type healthJSON struct {
-	Status   string `json:"status"` // serving; with the status 503 waiting or stopping
+	Status   string `json:"status"` // serving; or waiting or stopping, which have the HTTP status 503
 	Node     string `json:"node"`
 	WaitsFor string `json:"waits_for,omitempty"` // why the node does not serve, such as a valid certificate
 	Room     string `json:"room,omitempty"`      // low or full, if little space is left; a full node passes writes to others

@@ -26,9 +26,9 @@ It is the YAML file dynamo/profile.yaml in your configuration folder, which is
 ~/.config on Linux. DYNAMO_PROFILE names another file, such as one for each
 cluster. In scripts that must not use it, set DYNAMO_PROFILE=off.
 
-Flags and the environment override it. If they name a certificate, a key or
-credentials, the profile gives none of these three. If they name an authority,
-the profile is not used at all, because it may be for another cluster.`,
+Flags and environment variables override the profile. If you set a certificate,
+a key or credentials that way, all three are ignored in the profile. If you set
+a CA, the whole profile is ignored, because it may be for another cluster.`,
 		Example: `  dynamo profile
   dynamo profile save --addr 10.0.0.1:7171,10.0.0.2:7171 --tls-ca certs/ca.pem
   dynamo profile remove`,

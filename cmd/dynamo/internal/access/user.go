@@ -26,9 +26,9 @@ file to all nodes. They read it again when it changes.
 
 Each line has a name, the hash of the secret and the rights:
 
-  read    get and list keys; for all keys also: back them up
-  write   put and delete keys; with read, and for all keys: restore them
-  admin   explain keys; for all keys also: change the cluster
+  read    get and list keys; a backup needs read for all keys
+  write   put and delete keys; a restore needs read and write for all keys
+  admin   explain keys; changing the cluster needs admin for all keys
 
 A right is for all keys, or for those with prefixes, as in read=cart/,user/.
 Write spaces, commas and % in a prefix as %20, %2C and %25. Every user may see
@@ -62,8 +62,8 @@ func newUserAdd() *cobra.Command {
 		Use:   "add NAME [RIGHT...]",
 		Short: "Add a user, and print the credentials",
 		Long: `Add a user, and print NAME:SECRET with a new random secret. The file gets only
-its hash. Redirect the output to a file for --credentials-file; only its owner
-can read that file then.
+its hash. Redirect the output to a file for --credentials-file. The command
+makes that file readable only for its owner.
 
 To use a secret of your own, put it into a file, and name that with
 --secret-file. A user without a secret needs a client certificate with the name

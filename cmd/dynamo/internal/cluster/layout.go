@@ -29,9 +29,9 @@ func newLayout() *cobra.Command {
 		Use:   "layout",
 		Short: "Show and change how partitions are spread over the nodes",
 		Long: `Show how many partitions each node has. While the layout changes, the table also
-shows how many the node will have (NEXT), and how many of those that it gets it
+shows how many the node will have (NEXT), and how many of its new partitions it
 has copied (COPIED). Above the table are the nodes that the change waits for,
-with the reason, and those that refill an empty disk.
+with the reason, and the nodes that refill an empty disk.
 
 STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
 'spare' (it has no partitions until it replaces another node).
@@ -193,8 +193,8 @@ func newLayoutCancel() *cobra.Command {
 of replicas and fallbacks are those from before. While the phase is 'copying',
 this takes effect at once. Later the partitions are copied back.
 
-A removal, a node's new weight or zone, and the copies of a datacentre cannot be
-cancelled.`,
+You cannot cancel a removal, a change of a node's weight or zone, or the change
+that gives a datacentre its own replicas.`,
 		Example: `  dynamo layout cancel
   dynamo layout cancel --wait`,
 		Args: cli.Arguments(0, 0),

@@ -38,8 +38,8 @@ partition.
 
 --may-stop asks whether a node can be stopped now, for example to restart it:
 whether all keys keep enough filled replicas that answer. Only one node at a
-time gets permission, for a short time. Otherwise the exit code is 8. That is
-also so with --wait if the cluster is too small to spare any node.`,
+time gets permission, for a short time. Without permission the exit code is 8.
+Even --wait exits with 8 if the cluster is too small to spare any node.`,
 		Example: `  dynamo status --addr 10.0.0.1:7171
   dynamo status --check >/dev/null || echo "requests fail"
   dynamo status --may-stop n2 --wait && ssh n2 systemctl restart dynamo

@@ -55,7 +55,7 @@ databases are included. With - the backup goes to standard output.
 If the command is interrupted, run it again to continue.
 
 With --since the backup has only what has changed since an earlier one. Name
-that one, and all that it is based on, in the order in which they were made.
+that earlier backup and all backups that it is based on, the oldest first.
 
 --check reads backups completely, without a cluster, and checks that each is
 based on the one before.`,

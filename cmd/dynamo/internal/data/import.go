@@ -63,7 +63,8 @@ is listed with its number and cause. The other lines are imported, and the exit
 code is 2. The command stops at the 1000th bad line, and where it cannot tell
 the end of an object. --dry-run finds bad lines before anything is written.
 
-To find repeated keys, it needs up to 100 bytes for each in a temporary file.`
+To find repeated keys, the command uses a temporary file of up to 100 bytes for
+each key.`
 
 // importation has the flags of dynamo import.
 type importation struct {

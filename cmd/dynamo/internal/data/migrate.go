@@ -44,7 +44,7 @@ remove the copy. You may start the node with the old engine in between. The next
 run then also copies what has changed.
 
 With --encryption-key-file the copy is encrypted, and --to may name the old
-engine. With --decrypt as well, the copy of encrypted data is not encrypted.
+engine. To remove the encryption, pass both the key file and --decrypt.
 
 Run the command as the user of the node, or as root, which gives the new files
 to that user.`,

@@ -24,7 +24,7 @@ func newSalvage() *cobra.Command {
 engine pebble. DIR is the data directory of the node.
 
 Use it when 'dynamo status' asks for it, or when a node that has the only copy
-stops because of damage. Other nodes repair themselves from the other owners.
+stops because of damage. If other owners have the data, a node repairs itself.
 
 A key whose newest record is in a damaged block may get an older value back,
 even if it was deleted, or may be missing. A salvaged version never replaces a

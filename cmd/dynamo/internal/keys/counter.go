@@ -12,8 +12,8 @@ func newCounter() *cobra.Command {
 		Use:   "counter",
 		Short: "Read a counter, or add to it",
 		Long: `A counter is a number to which many clients can add at the same time. All
-additions count, but two clients can get the same number. It is also a value, so
-'dynamo put' sets it.
+additions count, but two clients can get the same result. A counter is also a
+value, so you can set it with 'dynamo put'.
 
 ` + lifetimeHelp,
 		Example: `  dynamo counter add visits

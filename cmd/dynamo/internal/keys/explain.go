@@ -126,9 +126,9 @@ or why the node has not answered. It also shows hints for the key. A second
 table has the timestamp, the expiry time and the vector clock of each sibling.
 Values are not shown.
 
-Of a counter it shows the number that each node has, and of a set or map the
-number of members or fields. Their siblings are the changes that still count;
-the second table has the latest 100.
+For a counter, the command shows the number that each node has. For a set or
+map, it shows the number of members or fields. The siblings of these types are
+the changes that still count; the second table has the latest 100.
 
 Soon after a value has expired, each node drops its data. It is then shown as a
 dropped value.

@@ -42,11 +42,11 @@ func newKeys() *cobra.Command {
 		Use:   "keys [PREFIX]",
 		Short: "List or count the keys",
 		Long: `Print the keys that begin with PREFIX, or all keys, one on each line and in no
-order. It may or may not have the keys that are written or deleted meanwhile.
+order. Keys that are written or deleted meanwhile may or may not be listed.
 
-A key that is no plain text, such as one with a line break, is printed in double
-quotes and with escapes, as in Go or JSON. So is one that begins with a quote.
-So scripts should read --json, and delete keys with 'dynamo delete --prefix'.
+A key that begins with a quote or is not plain text, such as a key with a line
+break, is printed in double quotes and with escapes, as in Go or JSON. Scripts
+should therefore read --json, and delete keys with 'dynamo delete --prefix'.
 
 With --values, tabs separate the key, its type (value, set or map), and its
 siblings, members, or fields as NAME=VALUE. All are quoted like keys. A content
@@ -54,7 +54,7 @@ of more than 2 MiB is left out, and so is that of a guarded set or map. The type
 is then followed by "(omitted)".
 
 If the list is interrupted, the exit code is not 0, and the message says how to
-go on. The list does not slow down other requests, so it may take a while.`,
+go on. Nodes give priority to other requests, so a list may take a while.`,
 		Example: `  dynamo keys cart/
   dynamo keys cart/ --values
   dynamo keys --count

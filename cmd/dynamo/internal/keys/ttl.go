@@ -20,8 +20,8 @@ func newTTL() *cobra.Command {
 guarded key. The content stays as it is. If the key is not found, the exit code
 is 1.
 
-A change gives a guarded key a new version, whoever has written it. So renew a
-lock with 'dynamo put --if-version' instead.`,
+Changing the TTL of a guarded key gives the key a new version, and does not
+check who has written the key. To renew a lock, use 'dynamo put --if-version'.`,
 		Example: `  dynamo ttl set session/7 30m
   dynamo ttl get session/7`,
 	}, "To read the time to live: dynamo ttl get KEY. To change it: dynamo ttl set KEY 30m.", newTTLGet(), newTTLSet(), newTTLRemove())
