@@ -1,25 +1,30 @@
-// Package handoff moves data between nodes. A new owner, or the new disk of an old one, pulls whole
-// partitions (plan.go, sources.go, pull.go, slice.go, progress.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
-// compare.go), and delivers hints when their owners return (hint.go, sweep.go). If fewer than W
-// nodes have a key, fallbacks get copies meanwhile (copies.go). A node that leaves the cluster gets
-// rid of its keys and hints (leave.go). README.md has the safety rules.
+// Package handoff moves data between nodes. A Handoff passes each input to the type that does the job:
 //
-// A Handoff has no goroutines, locks, clock or IO. Each method takes the time, changes the
-// state and appends effects to a core.Out.
+//	puller      copies partitions to a new owner or a new disk; a pull is one partition (pull.go)
+//	server      answers the pulls of other nodes (serve.go)
+//	pusher      sends the keys that this node does not own to their owners (push.go)
+//	sweeper     delivers hints (sweep.go, hint.go); its router says to whom (route.go, copies.go)
+//	largeQueue  sends the large sets of the pusher and the sweeper (large.go, origin.go)
+//	sliceQueue  stores the slices of pulls and restores (ingest.go, restore.go)
+//
+// Each job that calls peers has a sender, whose request IDs name the job. Pushes, hints and large sets wait for
+// their answers in an inflight, which has the loop for timeouts and retries (sender.go). A Handoff has no goroutines,
+// locks, clock or IO: its methods take the time, and append effects to a core.Out. README.md has the safety rules.
 //
 // # Hints
 //
-// The replica machine stores hints. This one delivers them in sweeps over all hints, in the
+// The replica machine stores hints. The sweeper delivers them in sweeps over all hints, in the
 // order of partitions and keys. A sweep begins when an owner is alive again, has restarted or
 // has a new address, when there are new hints or layouts, and every ten minutes. One window of
 // keys is sent at a time. A hint is removed when the owner has acknowledged it as durable and
 // it has not changed since. Owners that do not answer are skipped for a growing pause, so that
 // the others do not wait for them. If an owner has lost the partition, all current owners must
-// acknowledge the hint. Each answer says at which rate the hints may go on.
+// acknowledge the hint. Each answer says at which rate the hints may go on. If fewer than W nodes
+// have a key, fallbacks get copies while its owners are away.
 //
 // # Large sets
 //
-// Hints and pushes above id.LargeBytes are not part of the windows (large.go). They are
+// Hints and pushes above id.LargeBytes are not part of the windows. They are
 // sent one at a time to each node, and small ones overtake them. The timeout grows with the
 // number of bytes and with each try. A late acknowledgement still counts.
 //

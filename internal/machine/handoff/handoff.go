@@ -1,7 +1,7 @@
 package handoff
 
 import (
-	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -45,10 +44,6 @@ const (
 	// spacePause is the time before a full node checks again whether it has disk space for
 	// what it would pull.
 	spacePause = time.Second
-
-	// pushReqSlot is the first slot of pushes in a core.ReqID. The slots below it are for
-	// pulls, one for each partition. They have nothing to do with background slots.
-	pushReqSlot = id.MaxPartitions
 )
 
 // Local is this node's own data, which the replica machine keeps. A batch that is not 0 is the
@@ -102,89 +97,86 @@ type Config struct {
 	ChunkKeys int
 }
 
-// Handoff moves the data of one shard's partitions.
+// job is a part of a Handoff that sends requests, and has its own timers.
+type job interface {
+	// next returns when tick is due, or core.Never.
+	next() time.Duration
+	tick(now core.Now, out *core.Out)
+	// answered processes a peer's answer. It ignores answers that the job does not wait for.
+	answered(now core.Now, e *core.Envelope, out *core.Out)
+	// sendFailed processes the report that a request was never sent.
+	sendFailed(now core.Now, e *core.Envelope, out *core.Out)
+}
+
+// Handoff moves the data of one shard's partitions. It passes each input to the job that it concerns.
 type Handoff struct {
-	config         Config
-	local          Local
-	pool           *admission.SlotPool
-	rng            *rand.Rand
-	caller         *peercall.Caller
-	view           *core.View
-	pullGeneration uint32 // of the latest source
-	pulls          []*pull
-	toStore        []sliceHolder               // their slices wait for Ingest, the first one first
-	ingesting      bool                        // the first of them is being ingested
-	durable        uint64                      // the latest batch that is durable
-	blocked        []*pull                     // wait for nodes that cannot be reached, or are held
-	askedKeptAt    time.Duration               // when the held pulls last asked their sources again
-	progress       map[ring.Partition]progress // as stored; never iterated
-	oldVotesEnd    time.Duration               // Mono until which a member may count a vote of this node's earlier disk; 0: that is over
-	fill           refills
-	pullSlots      [maxPulls]admission.Slot // background slots of pulls
-	pullLimit      int                      // maximum number of pulls at once, from 1 to mostPulls
-	plannedPulls   int                      // number of partitions that this layout change must copy
-	synced         ring.Name                // the layout for which all pulls are complete
-	pushes         pushes
-	pushSlot       admission.Slot // background slot of pushes
-	hints          deliveries
-	hintSlot       admission.Slot // background slot of hints
-	large          largeKeys
-	moved          uint64 // see core.ShardReport
-	changed        bool   // Control must get a new report
-	reportedAt     time.Duration
-	reportedAlarms core.Alarms     // in the last report
-	reportedHints  core.HintReport // in the last report
+	*shard
+	puller  *puller
+	pusher  *pusher
+	sweeper *sweeper
+	large   *largeQueue
+	jobs    [jobCount]job // the same four, by jobID
+	toStore sliceQueue
+
+	reportedAt time.Duration
+	reported   core.ShardReport // the last report
 }
 
 // New returns a Handoff without a view. It takes its background slots from the pool.
 func New(c Config, local Local, pool *admission.SlotPool) *Handoff {
-	return &Handoff{
-		config: c,
-		local:  local,
-		pool:   pool,
-		rng:    core.Stream(c.Seed, "handoff/"+strconv.Itoa(c.Shard)),
-		// No retries of single calls: the next sweep or window repeats them, and others do not
-		// wait.
-		caller: peercall.New(backoff.Policy{}, nil),
-		view:   &core.View{Self: c.Self},
-		hints:  deliveries{pauses: make(map[id.Node]pause)},
+	// The caller repeats no call: each job decides when it tries again.
+	s := &shard{config: c, local: local, pool: pool, caller: peercall.New(backoff.Policy{}, nil), view: &core.View{Self: c.Self}}
+	route := &router{shard: s, pauses: make(map[id.Node]pause)}
+	h := &Handoff{shard: s}
+	h.puller = &puller{sender: sender{shard: s, job: pullJob}, toStore: &h.toStore, rng: core.Stream(c.Seed, "handoff/"+strconv.Itoa(c.Shard))}
+	h.large = &largeQueue{sender: sender{shard: s, job: largeJob}, route: route}
+	h.pusher = &pusher{sender: sender{shard: s, job: pushJob}, large: h.large}
+	h.sweeper = &sweeper{
+		sender: sender{shard: s, job: hintJob}, route: route, large: h.large, pusher: h.pusher,
+		hints: inflight[*delivery]{failsOnce: true},
 	}
+	h.jobs = [...]job{pullJob: h.puller, pushJob: h.pusher, hintJob: h.sweeper, largeJob: h.large}
+	return h
 }
 
 // SetView plans the pulls and pushes that a new layout state needs.
 func (h *Handoff) SetView(now core.Now, v *core.View, out *core.Out) {
-	old := h.view
-	before := old.Stamp()
+	before := h.view
 	h.view = v
 	h.caller.SetView(v)
-	h.resumeHints(now, old, out)
-	h.updateLarge(now, old)
-	if v.Cluster != old.Cluster {
-		h.loadProgress(now, out)
-	} else if v.Stamp() == before {
-		h.reviewPulls(now, old, out)
+	h.sweeper.review(now, before, out)
+	h.large.review(now, before)
+	if v.Cluster != before.Cluster {
+		h.puller.loadProgress(now, out)
+	} else if v.Stamp() == before.Stamp() {
+		h.puller.review(now, before, out)
 		return
 	}
 	h.changed = true
-	h.planPulls(now, out)
-	h.reviewPulls(now, old, out)
-	h.planPushes(now, out)
+	h.puller.plan(now, out)
+	h.puller.review(now, before, out)
+	h.pusher.plan(now, out)
 	h.Tick(now, out)
 }
 
 // Tick does the work that is due. It reads at most one chunk of hints, one chunk of unowned
 // keys and one large set.
 func (h *Handoff) Tick(now core.Now, out *core.Out) {
-	h.tickPulls(now, out)
-	h.tickPushes(now, out)
-	h.tickHints(now, out)
-	h.tickLarge(now, out)
+	for _, j := range h.jobs {
+		j.tick(now, out)
+	}
 	h.sendReport(now, out)
 }
 
 // Next returns when Tick is due, or false if there is nothing to do.
 func (h *Handoff) Next() (time.Duration, bool) {
-	at := min(h.nextPull(), h.nextIngest(), h.nextPush(), h.nextHint(), h.nextLarge())
+	if h.toStore.isReady() {
+		return 0, true
+	}
+	at := core.Never
+	for _, j := range h.jobs {
+		at = min(at, j.next())
+	}
 	switch {
 	case h.reportDue():
 		at = min(at, h.reportedAt+reportInterval)
@@ -196,68 +188,44 @@ func (h *Handoff) Next() (time.Duration, bool) {
 
 // Deliver processes a peer's reply.
 func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	switch slot := e.Req.Slot(); {
-	case slot == largeReqSlot:
-		h.large.slot.SetRemoteRate(core.RateOf(e.Msg))
-		h.largeAnswered(now, e, out)
-	case slot < pushReqSlot:
-		h.pullAnswered(now, e, out)
-	case !h.isCurrent(e.Req):
-		if slot >= hintReqSlot {
-			h.hintAnsweredLate(now, e, out)
-		}
-	case slot >= hintReqSlot:
-		h.hintSlot.SetRemoteRate(core.RateOf(e.Msg))
-		h.hintAnswered(now, slot-hintReqSlot, e, out)
-	case slot == listReqSlot:
-		h.listAnswered(now, e, out)
-	default:
-		h.pushSlot.SetRemoteRate(core.RateOf(e.Msg))
-		h.pushAnswered(now, slot, e, out)
+	if j := jobID(e.Req.Slot()); j < jobCount {
+		h.jobs[j].answered(now, e, out)
 	}
 	h.sendReport(now, out)
 }
 
 // SendFailed processes the report that a message was never sent.
 func (h *Handoff) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	if e.Reply {
-		return
-	}
-	switch slot := e.Req.Slot(); {
-	case slot == largeReqSlot:
-		h.largeFailed(now, e, out)
-	case slot < pushReqSlot:
-		h.pullFailed(now, e, out)
-	case !h.isCurrent(e.Req):
-		out.Reports = append(out.Reports, core.PeerReport{Peer: e.To, Failed: 1})
-	case slot >= hintReqSlot:
-		h.hintFailed(now, slot-hintReqSlot, e.To, out)
-	default:
-		h.pushFailed(now, slot, e.To, out)
+	if j := jobID(e.Req.Slot()); j < jobCount && !e.Reply {
+		h.jobs[j].sendFailed(now, e, out)
 	}
 }
 
-// isCurrent reports whether a request belongs to the current window of pushes or hints. It
-// compares whole IDs, because they have fewer bits for the generation than the counters.
-func (h *Handoff) isCurrent(req core.ReqID) bool {
-	slot, generation := req.Slot(), h.pushes.generation
-	if slot >= hintReqSlot {
-		generation = h.hints.generation
-	}
-	return req == h.reqID(slot, generation)
+// Serve answers a request for a chunk. The caller has checked its cluster, deadline and stamp.
+func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
+	server{h.shard}.serve(now, e, out)
 }
 
-func (h *Handoff) reqID(slot, generation uint32) core.ReqID {
-	return core.NewReqID(h.config.Shard, core.MachineHandoff, slot, generation)
+// Durable is called when batch n of this shard and all earlier ones are durable.
+func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
+	h.puller.batchDurable(now, n, out)
+	h.sendReport(now, out)
 }
 
-func (h *Handoff) envelope(to id.Node, p ring.Partition, slot, generation uint32, deadline time.Duration, m core.Message) core.Envelope {
-	return core.Envelope{
-		From: h.config.Self, To: to, Cluster: h.view.Cluster, Start: h.config.Start,
-		Req:       h.reqID(slot, generation),
-		Partition: p, Stamp: h.view.Stamp(), Deadline: deadline, Msg: m,
-	}
+// Ingest stores a part of the next slice that waits. It may set out.Ingest, so it must be the last step of a drain.
+func (h *Handoff) Ingest(now core.Now, out *core.Out) { h.toStore.storeNext(now, out) }
+
+// Ingested is called when the latest ingest is durable.
+func (h *Handoff) Ingested(now core.Now, out *core.Out) {
+	h.toStore.stored(now, out)
+	h.sendReport(now, out)
 }
+
+// Stored is called when a key of p was stored here. If this node does not own p, it will push the key.
+func (h *Handoff) Stored(p ring.Partition) { h.pusher.stored(p) }
+
+// HasUnowned reports whether a partition has keys that this node must still give to their owners.
+func (h *Handoff) HasUnowned(p ring.Partition) bool { return slices.Contains(h.pusher.partitions, p) }
 
 // reportInterval is the minimum time between two reports of mere progress to Control.
 // hintReportInterval is the one for the numbers of hints, which change with every write while
@@ -270,32 +238,30 @@ const (
 // reportDue reports whether Control must get a new report. A shard without a view has nothing
 // to report.
 func (h *Handoff) reportDue() bool {
-	return h.changed || h.reportedAlarms != h.local.Alarms() && !h.view.Stamp().IsZero()
+	return h.changed || h.reported.Alarms != h.local.Alarms() && !h.view.Stamp().IsZero()
 }
 
 // hintsChanged reports whether the numbers of hints differ from those in the last report.
 func (h *Handoff) hintsChanged() bool {
-	current, last := h.local.Hints(), &h.reportedHints
-	return !h.view.Stamp().IsZero() && (current.Stored != last.Stored || current.Delivered != last.Delivered ||
-		current.Refused != last.Refused || current.Expired != last.Expired || current.Lost != last.Lost || current.Bytes != last.Bytes || current.Limit != last.Limit)
+	numbers := func(r core.HintReport) [7]uint64 {
+		return [...]uint64{r.Stored, r.Delivered, r.Refused, r.Expired, r.Lost, r.Bytes, r.Limit}
+	}
+	return numbers(h.local.Hints()) != numbers(h.reported.Hints) && !h.view.Stamp().IsZero()
 }
 
 // sendReport reports the progress of this shard to Control: at once if the layouts have
 // changed or all pulls are complete.
 func (h *Handoff) sendReport(now core.Now, out *core.Out) {
-	if !h.reportDue() && (!h.hintsChanged() || now.Mono < h.reportedAt+hintReportInterval) {
+	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.reportedAt+hintReportInterval
+	recent := h.reportedAt != 0 && now.Mono < h.reportedAt+reportInterval
+	if !due || recent && len(h.puller.pulls) > 0 {
 		return
 	}
-	if len(h.pulls) > 0 && now.Mono < h.reportedAt+reportInterval && h.reportedAt != 0 {
-		return
+	h.changed, h.reportedAt = false, now.Mono
+	h.reported = core.ShardReport{
+		Shard: h.config.Shard, Stamp: h.view.Stamp(), Moved: h.moved,
+		UnownedPartitions: len(h.pusher.partitions), Alarms: h.local.Alarms(), Hints: h.local.Hints(),
 	}
-	h.changed, h.reportedAt, h.reportedAlarms = false, now.Mono, h.local.Alarms()
-	h.reportedHints = h.local.Hints()
-	left := h.countGains()
-	invariant.Check(left <= h.plannedPulls, "a layout change waits only for pulls that were planned")
-	out.Shards = append(out.Shards, core.ShardReport{
-		Shard: h.config.Shard, Stamp: h.view.Stamp(), Synced: h.synced,
-		Pulls: h.plannedPulls, PullsLeft: left, Fill: h.fillReport(), Copying: h.countCopying(), Moved: h.moved,
-		UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
-	})
+	h.puller.report(&h.reported)
+	out.Shards = append(out.Shards, h.reported)
 }

@@ -266,7 +266,7 @@ func TestRefusedLateChunkEndsNoPull(t *testing.T) {
 	deliver(asked[0], (p+1)%8)
 	b.now.Mono += retryPause
 	b.Tick(b.now, &b.out)
-	if len(b.pulls) != 1 {
+	if len(b.puller.pulls) != 1 {
 		t.Fatal("the pull has ended before its last chunk is durable")
 	}
 	b.collect()
@@ -343,8 +343,8 @@ func TestPullsTakeWholePartitions(t *testing.T) {
 		return reply
 	}
 	b.answerAll(answer)
-	if late == nil || b.countKeys() != 2 || len(b.pulls) != 1 {
-		t.Fatalf("%d keys after the first chunk, %d pulls", b.countKeys(), len(b.pulls))
+	if late == nil || b.countKeys() != 2 || len(b.puller.pulls) != 1 {
+		t.Fatalf("%d keys after the first chunk, %d pulls", b.countKeys(), len(b.puller.pulls))
 	}
 	b.tick(chunkTimeout)
 	b.tick(chunkTimeout - 1)
@@ -383,7 +383,7 @@ func TestPullsWaitForLargeChunks(t *testing.T) {
 	}
 	var slow []arrival
 	began := b.now.Mono
-	for len(b.pulls) > 0 && b.now.Mono < began+time.Minute {
+	for len(b.puller.pulls) > 0 && b.now.Mono < began+time.Minute {
 		b.answerAll(func(e core.Envelope) core.Message {
 			if e.Partition != p {
 				return &core.PullReply{Done: true}
@@ -393,8 +393,8 @@ func TestPullsWaitForLargeChunks(t *testing.T) {
 			slow = append(slow, arrival{b.now.Mono + 10*time.Second, reply})
 			return nil
 		})
-		if b.now.Mono == began+5*time.Second && len(b.pulls) != 1 {
-			t.Errorf("%d other partitions wait for the large set", len(b.pulls)-1)
+		if b.now.Mono == began+5*time.Second && len(b.puller.pulls) != 1 {
+			t.Errorf("%d other partitions wait for the large set", len(b.puller.pulls)-1)
 		}
 		b.tick(100 * time.Millisecond)
 		for len(slow) > 0 && slow[0].at <= b.now.Mono {
@@ -614,19 +614,36 @@ func TestPushesAreRepeated(t *testing.T) {
 	}
 }
 
-// TestGenerationsWrap checks that a request is current even if its generation has more bits
-// than a request ID can store.
+// TestGenerationsWrap checks that an answer finds its request, and no earlier one, even if the
+// number of the request has more bits than a request ID can store.
 func TestGenerationsWrap(t *testing.T) {
-	b := newBench(t, "d")
-	for _, slot := range []uint32{0, pushReqSlot, hintReqSlot} {
-		for _, generation := range []uint32{7, 1<<28 - 1, 1 << 28, 1<<32 - 1} {
-			b.pullGeneration, b.pushes.generation, b.hints.generation = generation, generation, generation
-			if !b.isCurrent(b.reqID(slot, generation)) {
-				t.Errorf("slot %d: a request of generation %d is not current", slot, generation)
-			}
-			if b.isCurrent(b.reqID(slot, generation-1)) {
-				t.Errorf("slot %d: a request of the generation before %d is current", slot, generation)
-			}
+	for _, serial := range []uint32{7, 1<<28 - 2, 1<<28 - 1, 1<<32 - 2, 1<<32 - 1} {
+		f := newFallback(t)
+		f.sweeper.serial = serial - 1
+		earlier := f.sweeper.newID()
+		f.storeHint(f.key(1), setOf("a", "1"), "b")
+		f.advance(0)
+		if f.reply(core.Envelope{To: "b", Req: earlier}, &core.Applied{}); f.hintCount() != 1 {
+			t.Errorf("the answer to request %d removes the hint of the next request", serial)
 		}
+		if f.answerAll(applied); f.hintCount() != 0 {
+			t.Errorf("the answer to the request after %d does not remove its hint", serial)
+		}
+	}
+}
+
+// TestIdleHandoffAllocatesNothing checks the calls that each drain of a shard makes.
+func TestIdleHandoffAllocatesNothing(t *testing.T) {
+	old, _ := layouts(t)
+	b := newBench(t, "a")
+	b.view(core.PhaseDone, old)
+	allocs := testing.AllocsPerRun(10, func() {
+		b.Durable(b.now, 1, &b.out)
+		b.Tick(b.now, &b.out)
+		b.Ingest(b.now, &b.out)
+		b.Next()
+	})
+	if allocs != 0 {
+		t.Errorf("a drain allocates %v times", allocs)
 	}
 }

@@ -251,9 +251,15 @@ func TestUnrelatedAnswersRemoveNoHint(t *testing.T) {
 	for name, spoil := range map[string]func(e *core.Envelope){
 		"from another node": func(e *core.Envelope) { e.From = "c" },
 		"of another kind":   func(e *core.Envelope) { e.Msg = &core.Hinted{} },
-		"of another slot":   func(e *core.Envelope) { e.Req = f.reqID(hintReqSlot+1, f.hints.generation) },
-		"of another window": func(e *core.Envelope) { e.Req = f.reqID(hintReqSlot, f.hints.generation+1) },
-		"to a pull":         func(e *core.Envelope) { e.Req = f.reqID(0, f.pullGeneration) },
+		"to another request": func(e *core.Envelope) {
+			e.Req = core.NewReqID(0, core.MachineHandoff, e.Req.Slot(), e.Req.Generation()+1)
+		},
+		"to a pull": func(e *core.Envelope) {
+			e.Req = core.NewReqID(0, core.MachineHandoff, uint32(pullJob), e.Req.Generation())
+		},
+		"to no job": func(e *core.Envelope) {
+			e.Req = core.NewReqID(0, core.MachineHandoff, uint32(jobCount), e.Req.Generation())
+		},
 	} {
 		bad := good
 		spoil(&bad)
@@ -500,10 +506,10 @@ func TestLongSweepsPause(t *testing.T) {
 	f.storeHint(f.key(1), setOf("a", "1"), "b")
 	f.advance(time.Minute)
 	f.now.Mono += sweepInterval
-	f.beginSweep(f.now)
+	f.sweeper.beginSweep(f.now)
 	f.now.Mono += sweepInterval
-	f.endSweep(f.now)
-	if at := f.nextHint(); at != f.now.Mono+sweepRest*sweepInterval {
+	f.sweeper.endSweep(f.now)
+	if at := f.sweeper.next(); at != f.now.Mono+sweepRest*sweepInterval {
 		t.Errorf("after a sweep of %v the next one begins in %v", sweepInterval, at-f.now.Mono)
 	}
 }

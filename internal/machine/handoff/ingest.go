@@ -3,7 +3,6 @@ package handoff
 import (
 	"math"
 	"slices"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -11,54 +10,54 @@ import (
 // Records are worth an ingest, which needs three syncs, if they have minIngestBytes or 1/ingestShare of a full slice.
 const minIngestBytes, ingestShare = 128 << 10, 32
 
-// sliceHolder is a pull or a restore whose slice waits to be stored. A shard stores one slice at a time.
+// sliceHolder is a pull or a restore whose slice waits to be stored.
 type sliceHolder interface {
 	// storeNext stores the first copies, or gives the slice up. It may set out.Ingest.
-	storeNext(h *Handoff, now core.Now, out *core.Out)
+	storeNext(now core.Now, out *core.Out)
 	// hasMore reports whether storeNext must be called again.
-	hasMore(h *Handoff) bool
+	hasMore() bool
 	// endTurn is called last, when all ingests of the slice are durable.
-	endTurn(h *Handoff, now core.Now, out *core.Out)
+	endTurn(now core.Now, out *core.Out)
 }
 
 // ingestBytes returns the size from which records are ingested.
-func (h *Handoff) ingestBytes() int {
-	if h.config.SliceBytes == 0 {
+func (c *Config) ingestBytes() int {
+	if c.SliceBytes == 0 {
 		return math.MaxInt
 	}
-	return min(minIngestBytes, 1+h.config.SliceBytes/ingestShare)
+	return min(minIngestBytes, 1+c.SliceBytes/ingestShare)
 }
 
-// nextIngest returns when Ingest is due.
-func (h *Handoff) nextIngest() time.Duration {
-	if len(h.toStore) == 0 || h.ingesting {
-		return core.Never
-	}
-	return 0
+// sliceQueue stores the slices of a shard, one at a time.
+type sliceQueue struct {
+	waiting   []sliceHolder // the first one has its turn
+	ingesting bool          // a part of its slice is being ingested
 }
 
-// Ingest stores a part of the next slice that waits. It may set out.Ingest, so it must be the last step of a drain.
-func (h *Handoff) Ingest(now core.Now, out *core.Out) {
-	if h.nextIngest() == core.Never {
+func (q *sliceQueue) add(s sliceHolder) { q.waiting = append(q.waiting, s) }
+
+func (q *sliceQueue) isIngesting(s sliceHolder) bool { return q.ingesting && q.waiting[0] == s }
+
+// isReady reports whether storeNext has something to do.
+func (q *sliceQueue) isReady() bool { return len(q.waiting) > 0 && !q.ingesting }
+
+// storeNext stores a part of the first slice.
+func (q *sliceQueue) storeNext(now core.Now, out *core.Out) {
+	if !q.isReady() {
 		return
 	}
-	h.toStore[0].storeNext(h, now, out)
-	if h.ingesting = len(out.Ingest) > 0; !h.ingesting {
-		h.afterStoring(now, out)
+	q.waiting[0].storeNext(now, out)
+	q.ingesting = len(out.Ingest) > 0
+	if !q.ingesting {
+		q.stored(now, out)
 	}
 }
 
-// Ingested is called when the latest ingest is durable.
-func (h *Handoff) Ingested(now core.Now, out *core.Out) {
-	h.ingesting = false
-	h.afterStoring(now, out)
-	h.sendReport(now, out)
-}
-
-// afterStoring ends the turn of the first slice, unless it has more to store.
-func (h *Handoff) afterStoring(now core.Now, out *core.Out) {
-	if first := h.toStore[0]; !first.hasMore(h) {
-		h.toStore = slices.Delete(h.toStore, 0, 1)
-		first.endTurn(h, now, out)
+// stored is called when that part is in a batch, or its ingest is durable. It ends the turn of a slice that has no more to store.
+func (q *sliceQueue) stored(now core.Now, out *core.Out) {
+	q.ingesting = false
+	if first := q.waiting[0]; !first.hasMore() {
+		q.waiting = slices.Delete(q.waiting, 0, 1)
+		first.endTurn(now, out)
 	}
 }

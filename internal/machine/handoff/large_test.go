@@ -169,7 +169,7 @@ func TestLargeHintsAreSentOneByOne(t *testing.T) {
 // neither small hints nor other owners, and that it gets all of them later.
 func TestRefusedLargeHintsDelayNothing(t *testing.T) {
 	f := newFallback(t)
-	const large, small = 3 * maxLargeHints, 100
+	const large, small = 3 * maxOriginKeys, 100
 	f.setStatus("b", core.Dead)
 	for i := range large {
 		f.storeMarker(f.key(i), largeSet(id.LargeBytes+1), "b")
@@ -364,8 +364,8 @@ func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
 	f.setStatus("b", core.Alive)
 	f.tick(0)
 	f.tick(0)
-	if len(f.hints.window) <= hintWindow {
-		t.Fatalf("the window has only %d deliveries", len(f.hints.window))
+	if len(f.sweeper.hints.open) <= hintWindow {
+		t.Fatalf("the window has only %d deliveries", len(f.sweeper.hints.open))
 	}
 	f.answerAll(func(e core.Envelope) core.Message {
 		if e.Msg.(*core.Apply).Set.Size() > id.LargeBytes {

@@ -9,57 +9,59 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// planPulls lists the partitions that this shard must copy: those that it gains in a layout change, and those for which
+// plan lists the partitions that this shard must copy: those that it gains in a layout change, and those for which
 // it answers reads without being filled. A pull goes on if the new layouts do not concern it.
-func (h *Handoff) planPulls(now core.Now, out *core.Out) {
+func (q *puller) plan(now core.Now, out *core.Out) {
 	before := make(map[ring.Partition]*pull)
-	for _, p := range slices.Concat(h.pulls, h.blocked) {
+	for _, p := range slices.Concat(q.pulls, q.blocked) {
 		before[p.partition] = p
 	}
-	started := h.startedPulls()
-	h.pulls, h.blocked, h.plannedPulls, h.pullLimit = nil, nil, 0, h.mostPulls()
-	for p := ring.Partition(h.config.Shard); int(p) < h.view.ReadLayout().Partitions(); p += ring.Partition(h.config.Shards) {
-		switch wanted, old := h.wantedPull(p, out), before[p]; {
+	started := q.started()
+	q.pulls, q.blocked, q.planned, q.limit = nil, nil, 0, q.mostPulls()
+	for _, p := range q.shardPartitions() {
+		switch wanted, old := q.wantedPull(p, out), before[p]; {
 		case wanted == nil:
 		case old == nil || old.from.Name() != wanted.from.Name() || old.gain != wanted.gain:
-			h.resume(wanted)
-			h.pulls = append(h.pulls, wanted)
+			wanted.resume()
+			q.pulls = append(q.pulls, wanted)
 		case slices.Contains(started, old): // only the first pulls may have a chunk or a slot
-			h.pulls = slices.Insert(h.pulls, 0, old)
+			q.pulls = slices.Insert(q.pulls, 0, old)
 		default:
-			h.pulls = append(h.pulls, old)
+			q.pulls = append(q.pulls, old)
 		}
 	}
 	for _, p := range started {
-		if !slices.Contains(h.startedPulls(), p) {
-			h.caller.Dropped(&p.call, out)
-			h.releaseSlot(now, p)
+		if !slices.Contains(q.started(), p) {
+			q.caller.Dropped(&p.call, out)
+			p.releaseSlot(now)
 		}
 	}
-	for _, p := range h.pulls[len(h.startedPulls()):] {
+	for _, p := range q.pulls[len(q.started()):] {
 		invariant.Check(p.slot == nil && p.state != requested, "only the first pulls have a slot or a requested chunk")
 	}
 }
 
 // wantedPull decides whether a partition is filled, and returns the pull that it needs, or nil.
-func (h *Handoff) wantedPull(p ring.Partition, out *core.Out) *pull {
-	from, newest, stored := h.view.ReadLayout(), h.view.Layouts.Newest(), h.progress[p]
-	owns := from.Owns(h.config.Self, p)
-	gains := h.view.Layouts.Phase == core.PhaseCopy && newest.Owns(h.config.Self, p) &&
-		(!owns || h.mustCatchUp(from, newest)) && !bug.On(bug.GrowWithoutCopy)
-	// A record from an earlier time as owner says nothing about what this node has now.
-	if gains && !owns && stored.Gain != newest.Name() || !gains && (!h.view.Joined || !h.Owns(p)) {
-		h.removeProgress(p, out)
+func (q *puller) wantedPull(p ring.Partition, out *core.Out) *pull {
+	from, newest, stored := q.view.ReadLayout(), q.view.Layouts.Newest(), q.progress[p]
+	owns := from.Owns(q.config.Self, p)
+	nextOwner := q.view.Layouts.Phase == core.PhaseCopy && newest.Owns(q.config.Self, p) && !bug.On(bug.GrowWithoutCopy)
+	gains := nextOwner && (!owns || q.mustCatchUp(from, newest))
+	outdated := gains && !owns && stored.Gain != newest.Name() // the record is from an earlier time as owner
+	needless := !gains && (!q.view.Joined || !q.Owns(p))
+	if outdated || needless {
+		q.removeProgress(p, out)
 		stored = progress{}
 	}
-	filled := stored.Filled || !h.view.Joined
-	h.local.SetFilled(p, filled)
-	wanted := &pull{partition: p, from: from, refill: owns && !filled}
+	filled := stored.Filled || !q.view.Joined
+	q.local.SetFilled(p, filled)
+	wanted := &pull{shard: q.shard, puller: q, partition: p, from: from, refill: owns && !filled}
 	if gains {
 		wanted.gain = newest.Name()
-		h.plannedPulls++
+		q.planned++
 	}
-	if copied := stored.Gain == wanted.gain && stored.Filled && len(stored.Cursors) == 0; gains && !copied || wanted.refill {
+	copied := stored.Gain == wanted.gain && stored.Filled && len(stored.Cursors) == 0
+	if gains && !copied || wanted.refill {
 		return wanted
 	}
 	return nil
@@ -68,65 +70,67 @@ func (h *Handoff) wantedPull(p ring.Partition, out *core.Out) *pull {
 // mustCatchUp reports whether owners that stay must copy their partitions too. Otherwise a read by the next layout
 // could ask only owners that have missed a write by the old one (scenario read-gap-stay), or a new disk could copy only
 // from these (scenario shrink-then-refill). If N and R stay the same, reads could already miss such a write.
-func (h *Handoff) mustCatchUp(old, next *ring.Layout) bool {
-	n, r := old.OwnerCount(), next.ReadQuorum(h.config.R)
-	changed := n != next.OwnerCount() || r != old.ReadQuorum(h.config.R)
-	fewerSources := next.Overlap(h.config.W) < old.Overlap(h.config.W) && !bug.On(bug.ShrinkWithoutCopy)
-	return (changed && r+old.WriteQuorum(h.config.W) <= n || fewerSources) && !bug.On(bug.StayWithoutCopy)
+func (q *puller) mustCatchUp(old, next *ring.Layout) bool {
+	n, r := old.OwnerCount(), next.ReadQuorum(q.config.R)
+	changed := n != next.OwnerCount() || r != old.ReadQuorum(q.config.R)
+	fewerSources := next.Overlap(q.config.W) < old.Overlap(q.config.W) && !bug.On(bug.ShrinkWithoutCopy)
+	readsMayMiss := changed && r+old.WriteQuorum(q.config.W) <= n
+	return (readsMayMiss || fewerSources) && !bug.On(bug.StayWithoutCopy)
 }
 
-// reviewPulls goes on after a change of the view: members may have died or returned, become filled, or been removed.
-func (h *Handoff) reviewPulls(now core.Now, before *core.View, out *core.Out) {
-	for _, p := range h.startedPulls() {
-		if s := p.sources; p.state == requested && (h.isRemoved(s[0].node) || s[0].kind != replicaOfOwner && !h.needs(p, &s[0])) {
-			h.caller.Dropped(&p.call, out)
+// review goes on after a change of the view: members may have died or returned, become filled, or been removed.
+func (q *puller) review(now core.Now, before *core.View, out *core.Out) {
+	isUseless := func(p *pull, s *source) bool { return q.isRemoved(s.node) || s.kind != replicaOfOwner && !p.needs(s) }
+	for _, p := range q.started() {
+		if p.state == requested && isUseless(p, &p.sources[0]) {
+			q.caller.Dropped(&p.call, out)
 			p.state, p.due = waiting, now.Mono
 		}
 	}
-	h.blocked = slices.DeleteFunc(h.blocked, func(p *pull) bool {
-		h.askFilledAgain(p, before)
-		goesOn := h.advance(p) || h.nextSource(p) >= 0
+	q.blocked = slices.DeleteFunc(q.blocked, func(p *pull) bool {
+		p.askFilledAgain(before)
+		goesOn := p.advance() || p.nextSource() >= 0
 		if goesOn {
-			h.pulls, h.changed = append(h.pulls, p), true
+			q.pulls, q.changed = append(q.pulls, p), true
 		}
 		return goesOn
 	})
-	h.endPulls(now, out)
+	q.endPulls(now, out)
 }
 
 // block lets a pull wait for the next view, because it is held or none of the nodes that it needs can be reached.
-func (h *Handoff) block(now core.Now, p *pull) {
+func (q *puller) block(now core.Now, p *pull) {
 	invariant.Check(p.state == waiting && !p.call.Pending(), "a blocked pull waits for no chunk")
-	h.releaseSlot(now, p)
-	h.pulls = slices.DeleteFunc(h.pulls, func(o *pull) bool { return o == p })
-	h.blocked, h.changed = append(h.blocked, p), true
+	p.releaseSlot(now)
+	q.pulls = slices.DeleteFunc(q.pulls, func(o *pull) bool { return o == p })
+	q.blocked, q.changed = append(q.blocked, p), true
 }
 
 // endPulls removes the pulls that are complete, and stores that their partitions are filled. When the layout change
-// waits for none, this node has copied the newest layout.
-func (h *Handoff) endPulls(now core.Now, out *core.Out) {
-	h.pulls = slices.DeleteFunc(h.pulls, func(p *pull) bool {
+// waits for no pull any more, this node has copied the newest layout.
+func (q *puller) endPulls(now core.Now, out *core.Out) {
+	q.pulls = slices.DeleteFunc(q.pulls, func(p *pull) bool {
 		// A pull that has a chunk under way goes on when the chunk is durable.
-		if p.state != waiting || !h.advance(p) {
+		if p.state != waiting || !p.advance() {
 			return false
 		}
-		h.releaseSlot(now, p)
-		h.saveFilled(p, out)
-		h.fill.noteEnd(p, h.hasEnoughFilled(p))
-		h.changed = true
+		p.releaseSlot(now)
+		p.saveFilled(out)
+		if p.refill {
+			q.fill.filled++
+		}
+		if !p.hasEnoughFilled() {
+			q.fill.incomplete++
+		}
+		q.changed = true
 		return true
 	})
-	if h.countGains() == 0 {
-		h.synced = h.view.Layouts.Newest().Name()
+	if q.countGains() == 0 {
+		q.synced = q.view.Layouts.Newest().Name()
 	}
 }
 
 // countGains returns how many pulls the layout change still waits for.
-func (h *Handoff) countGains() (n int) {
-	for _, p := range slices.Concat(h.pulls, h.blocked) {
-		if p.gain != (ring.Name{}) {
-			n++
-		}
-	}
-	return n
+func (q *puller) countGains() int {
+	return countFunc(slices.Concat(q.pulls, q.blocked), func(p *pull) bool { return !p.gain.IsZero() })
 }

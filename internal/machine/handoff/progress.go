@@ -67,27 +67,27 @@ func decodeProgress(value []byte) (p progress, err error) {
 
 // loadProgress reads what earlier starts have copied in this node's cluster. A partition whose record cannot be read is
 // copied again.
-func (h *Handoff) loadProgress(now core.Now, out *core.Out) {
-	h.progress, h.oldVotesEnd, h.fill = make(map[ring.Partition]progress), now.Mono+oldVotesTime, refills{}
-	for p := ring.Partition(h.config.Shard); int(p) < h.view.ReadLayout().Partitions(); p += ring.Partition(h.config.Shards) {
-		value := h.local.PullRecord(p, out)
+func (q *puller) loadProgress(now core.Now, out *core.Out) {
+	q.progress, q.oldVotesEnd, q.fill = make(map[ring.Partition]progress), now.Mono+oldVotesTime, refills{}
+	for _, p := range q.shardPartitions() {
+		value := q.local.PullRecord(p, out)
 		if value == nil {
 			continue
 		}
-		if stored, err := decodeProgress(value); err == nil && stored.Cluster == h.view.Cluster {
-			h.progress[p] = stored
+		if stored, err := decodeProgress(value); err == nil && stored.Cluster == q.view.Cluster {
+			q.progress[p] = stored
 		}
 	}
 }
 
 // resume gives a new pull its sources. It goes on from the stored cursors, if they are those of the same pull.
-func (h *Handoff) resume(p *pull) {
-	stored := h.progress[p.partition]
+func (p *pull) resume() {
+	stored := p.puller.progress[p.partition]
 	if len(stored.Cursors) == 0 || stored.From != p.from.Name() || stored.Gain != p.gain {
-		h.beginStage(p, firstHints)
+		p.beginStage(firstHints)
 		return
 	}
-	h.beginStage(p, replicas)
+	p.beginStage(replicas)
 	for i := range p.sources {
 		s := &p.sources[i]
 		if j := slices.IndexFunc(stored.Cursors, func(c cursor) bool { return c.Node == s.node }); j >= 0 {
@@ -102,39 +102,39 @@ func (h *Handoff) resume(p *pull) {
 }
 
 // saveCursors stores how far a pull has read its sources. The stages before the last one begin again after a restart.
-func (h *Handoff) saveCursors(p *pull, out *core.Out) {
+func (p *pull) saveCursors(out *core.Out) {
 	if p.stage != replicas {
 		return
 	}
-	stored := progress{Filled: h.progress[p.partition].Filled}
+	stored := progress{Filled: p.puller.progress[p.partition].Filled}
 	for i := range p.sources {
 		s := &p.sources[i]
 		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Row: s.after.IsRow(), Done: s.done, Unfilled: s.unfilled, Kept: s.kept})
 	}
-	h.saveProgress(p, stored, out)
+	p.saveProgress(stored, out)
 }
 
 // saveFilled ends a pull whose chunks are all durable. If a crash loses this record, the cursors say the same.
-func (h *Handoff) saveFilled(p *pull, out *core.Out) {
+func (p *pull) saveFilled(out *core.Out) {
 	invariant.Require(p.stage == replicas, "a partition is filled only after the hints of the members are copied")
-	invariant.Require(h.hasEnoughFilled(p) || h.hasReadAllOwners(p), "a partition is filled only from N-W+1 filled owners, or from all owners")
-	h.local.SetFilled(p.partition, true)
-	h.saveProgress(p, progress{Filled: true}, out)
+	invariant.Require(p.hasEnoughFilled() || p.hasReadAllOwners(), "a partition is filled only from N-W+1 filled owners, or from all owners")
+	p.local.SetFilled(p.partition, true)
+	p.saveProgress(progress{Filled: true}, out)
 }
 
-func (h *Handoff) saveProgress(p *pull, stored progress, out *core.Out) {
-	stored.Cluster, stored.From, stored.Gain = h.view.Cluster, p.from.Name(), p.gain
-	h.progress[p.partition] = stored
+func (p *pull) saveProgress(stored progress, out *core.Out) {
+	stored.Cluster, stored.From, stored.Gain = p.view.Cluster, p.from.Name(), p.gain
+	p.puller.progress[p.partition] = stored
 	// While the cluster can go back to an older release, only a disk that needs the record gets it.
-	if h.view.Joined || h.view.Agreed >= core.FormatFill {
+	if p.view.Joined || p.view.Agreed >= core.FormatFill {
 		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: stored.encode()})
 	}
 }
 
 // removeProgress removes the record of a partition, if there is one.
-func (h *Handoff) removeProgress(p ring.Partition, out *core.Out) {
-	if _, ok := h.progress[p]; ok {
-		delete(h.progress, p)
+func (q *puller) removeProgress(p ring.Partition, out *core.Out) {
+	if _, ok := q.progress[p]; ok {
+		delete(q.progress, p)
 		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p), Delete: true})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -17,374 +16,274 @@ import (
 // at least every 8 s, because the earlier messages may be lost.
 const maxDoublings = 2
 
-// pushes sends unowned keys to their owners: one partition after the other, and a window of
+// pusher sends unowned keys to their owners: one partition after the other, and a window of
 // keys at a time.
-type pushes struct {
+type pusher struct {
+	sender
+	large      *largeQueue
+	slot       admission.Slot
 	partitions []ring.Partition // with unowned keys; the first one is the current one
-	after      core.Key         // the last key of the current partition that was read
-	done       bool             // the current partition has been read to its end
-	reread     bool             // a key of the current partition has changed or come back; read it again
-	window     []*push          // keys that are sent; nil when a key is complete
-	list       *core.BucketAsk  // asks an owner which keys of the window it has; nil: the keys are sent at once
-	lists      []target         // the owners that are asked
-	generation uint32           // of the window; answers to earlier windows are ignored
-	due        time.Duration    // when the next window is read
+	scan       scan             // of the current partition
+	keys       inflight[*push]
+	lists      inflight[*listing] // at most one, for the keys of the window
+	due        time.Duration      // when the next window is read
 }
 
-// HasUnowned reports whether a partition has keys that this node must still give to their owners.
-func (h *Handoff) HasUnowned(p ring.Partition) bool { return slices.Contains(h.pushes.partitions, p) }
+// scan says how far a partition has been read.
+type scan struct {
+	after core.Key // the last key that was read
+	done  bool     // there are no keys after it
+	again bool     // a key has changed or come back, so the partition must be read again
+}
 
 // push is one key that is sent to all of its owners.
 type push struct {
-	key   core.Key
-	set   version.Siblings
-	hash  core.TreeHash // only if the owners list their keys
-	peers []target
+	transfer
+	key  core.Key
+	set  version.Siblings
+	hash core.TreeHash // only if the owners list their keys
 }
 
-// target is one node that must acknowledge a set.
-type target struct {
-	node  id.Node
-	acked bool
-	call  peercall.Call
-	due   time.Duration // when the set is sent again; core.Never: when the owner has listed its keys
-	tries int           // tries without an answer in time
-}
-
-// targetsOf returns a target for each node.
-func targetsOf(nodes []id.Node) []target {
-	targets := make([]target, len(nodes))
-	for i, n := range nodes {
-		targets[i].node = n
-	}
-	return targets
-}
-
-// findTarget returns the target for a node, or nil.
-func findTarget(peers []target, n id.Node) *target {
-	for i := range peers {
-		if peers[i].node == n {
-			return &peers[i]
-		}
-	}
-	return nil
-}
-
-// findAwaited returns the target for a node whose acknowledgement is missing, or nil.
-func findAwaited(peers []target, n id.Node) *target {
-	if t := findTarget(peers, n); t != nil && !t.acked {
-		return t
-	}
-	return nil
-}
-
-// awaited returns the target whose answer to the request with this slot is missing, or nil.
-func (q *pushes) awaited(slot uint32, n id.Node) *target {
-	if slot == listReqSlot {
-		return findAwaited(q.lists, n)
-	}
-	if i := int(slot - pushReqSlot); i < len(q.window) && q.window[i] != nil {
-		return findAwaited(q.window[i].peers, n)
-	}
-	return nil
-}
-
-// allAcked reports whether all targets have acknowledged the set.
-func allAcked(peers []target) bool {
-	return !slices.ContainsFunc(peers, func(t target) bool { return !t.acked })
-}
-
-// nextDue returns when the first target without an acknowledgement is due.
-func nextDue(peers []target) time.Duration {
-	at := core.Never
-	for i := range peers {
-		if !peers[i].acked {
-			at = min(at, peers[i].due)
-		}
-	}
-	return at
-}
-
-// planPushes lists the partitions of this shard that have keys here and that this node owns in
-// no live layout.
-func (h *Handoff) planPushes(now core.Now, out *core.Out) {
-	h.pool.Release(now.Mono, &h.pushSlot)
-	h.pushes = pushes{generation: h.pushes.generation + 1}
-	l := h.view.ReadLayout()
-	for p := ring.Partition(h.config.Shard); int(p) < l.Partitions(); p += ring.Partition(h.config.Shards) {
-		if h.Owns(p) {
-			continue
-		}
-		first, last := l.Range(p)
-		if held, _ := h.local.Holds(first, last, out); held {
-			h.pushes.partitions = append(h.pushes.partitions, p)
+// plan lists the partitions of this shard that have keys here and that this node owns in no live layout.
+func (q *pusher) plan(now core.Now, out *core.Out) {
+	q.pool.Release(now.Mono, &q.slot)
+	*q = pusher{sender: q.sender, large: q.large, slot: q.slot}
+	for _, p := range slices.DeleteFunc(q.shardPartitions(), q.Owns) {
+		first, last := q.view.ReadLayout().Range(p)
+		if held, _ := q.local.Holds(first, last, out); held {
+			q.partitions = append(q.partitions, p)
 		}
 	}
 }
 
-// Owns reports whether this node owns p in any live layout.
-func (h *Handoff) Owns(p ring.Partition) bool { return h.view.Layouts.Owns(h.config.Self, p) }
-
-// Stored is called when a key of p was stored here. If this node does not own p, it will push
-// the key.
-func (h *Handoff) Stored(p ring.Partition) {
-	if h.Owns(p) {
+// stored notes that a key of p was stored here.
+func (q *pusher) stored(p ring.Partition) {
+	if q.Owns(p) {
 		return
 	}
-	switch slices.Index(h.pushes.partitions, p) {
+	switch slices.Index(q.partitions, p) {
 	case -1:
-		h.pushes.partitions = append(h.pushes.partitions, p)
-		h.changed = true
+		q.partitions = append(q.partitions, p)
+		q.changed = true
 	case 0:
-		h.pushes.reread = true // the key may not be in what was read
+		q.scan.again = true // the scan may have passed the key
 	}
 }
 
-// nextPush returns when tickPushes is due.
-func (h *Handoff) nextPush() time.Duration {
-	if len(h.pushes.partitions) == 0 {
+func (q *pusher) next() time.Duration {
+	switch {
+	case len(q.partitions) == 0:
 		return core.Never
+	case len(q.keys.open) == 0:
+		return max(q.due, q.pool.RetryAt(&q.slot))
 	}
-	slot := h.pool.RetryAt(&h.pushSlot)
-	if len(h.pushes.window) == 0 {
-		return max(h.pushes.due, slot)
-	}
-	at := nextDue(h.pushes.lists)
-	for _, p := range h.pushes.window {
-		if p != nil {
-			at = min(at, nextDue(p.peers))
-		}
-	}
-	return max(at, slot)
+	return max(min(q.lists.nextDue(), q.keys.nextDue()), q.pool.RetryAt(&q.slot))
 }
 
-// tickPushes reads the next window, or sends again what was not acknowledged. Before that,
+// tick reads the next window, or sends again what was not acknowledged. Before that,
 // other work gets the background slot, because a dead owner may not answer for a long time.
-func (h *Handoff) tickPushes(now core.Now, out *core.Out) {
-	if len(h.pushes.partitions) == 0 {
-		return
-	}
-	if len(h.pushes.window) == 0 {
-		if h.pushes.due <= now.Mono {
-			h.fillPushWindow(now, out)
+func (q *pusher) tick(now core.Now, out *core.Out) {
+	switch {
+	case len(q.partitions) == 0:
+	case len(q.keys.open) == 0:
+		if q.due <= now.Mono {
+			q.fillWindow(now, out)
 		}
-		return
+	case q.next() <= now.Mono && q.pool.MayStep(now.Mono, &q.slot):
+		q.lists.timeOut(now, q.caller, out, func(_ *listing, t *target) { t.tries++ })
+		q.keys.timeOut(now, q.caller, out, func(_ *push, t *target) { t.tries++ })
+		q.sendDue(now, out)
 	}
-	if h.nextPush() > now.Mono || !h.pool.MayStep(now.Mono, &h.pushSlot) {
-		return
-	}
-	for i := range h.pushes.lists {
-		if t := &h.pushes.lists[i]; h.isDue(now, t, out) {
-			h.askForList(now, t, out)
-		}
-	}
-	for slot, p := range h.pushes.window {
-		for i := 0; p != nil && i < len(p.peers); i++ {
-			if t := &p.peers[i]; h.isDue(now, t, out) {
-				h.sendPush(now, uint32(slot), p, t, out)
-			}
-		}
-	}
-	h.completePushes(now, out) // an owner that is missing may not be needed any more
 }
 
-// isDue reports whether a target must be called, perhaps again because it has not answered.
-func (h *Handoff) isDue(now core.Now, t *target, out *core.Out) bool {
-	if t.acked || t.due > now.Mono {
-		return false
+// fillWindow reads and sends the next keys of the current partition, or ends the partition.
+func (q *pusher) fillWindow(now core.Now, out *core.Out) {
+	partition := q.partitions[0]
+	switch {
+	case q.scan.done && q.large.countIn(largePushes{q}, partition) > 0:
+		q.waitUntil(now, core.Never) // largePushes.dropped ends the wait
+		return
+	case q.scan.done:
+		q.endPartition(now)
+		return
+	case !q.large.hasRoom(largePushes{q}):
+		q.waitUntil(now, now.Mono+retryPause)
+		return
+	case !q.pool.MayStep(now.Mono, &q.slot):
+		return
 	}
-	if t.call.Pending() {
-		h.caller.Failed(&t.call, peercall.NoReply, out)
-		t.tries++
+	first, last := q.view.ReadLayout().Range(partition)
+	items, done, batch := q.local.CachedChunk(first, last, q.scan.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
+	if batch != 0 { // a key is pushed only when it is durable here
+		q.waitUntil(now, now.Mono+retryPause)
+		return
 	}
-	return true
+	ask, covered := listRequest(q.view, q.scan.after, items)
+	q.scan.done, q.due = done && covered == len(items), now.Mono
+	owners := q.liveOwners(partition)
+	for _, item := range items[:covered] {
+		q.scan.after = item.Key
+		q.keys.add(&push{transfer: newTransfer(partition, owners), key: item.Key, set: item.Set}, q.newID())
+	}
+	invariant.Check(len(q.keys.open) <= pushWindow, "a window has at most pushWindow keys")
+	if ask != nil {
+		q.askForLists(now, &listing{newTransfer(partition, owners), ask, covered}, out)
+		return
+	}
+	for _, owner := range owners {
+		q.pushTo(now, owner, out)
+	}
+	q.removeStored(now, out) // all of them may be large
 }
 
-// pushTo sends an owner the keys of the window that it has not stored yet. Large ones are sent
-// separately.
-func (h *Handoff) pushTo(now core.Now, owner id.Node, out *core.Out) {
-	q := &h.pushes
-	for slot, p := range q.window {
-		if p == nil {
-			continue
-		}
-		switch t := findTarget(p.peers, owner); {
+// waitUntil delays the next window, and gives back the background slot meanwhile.
+func (q *pusher) waitUntil(now core.Now, due time.Duration) {
+	q.due = due
+	q.pool.Release(now.Mono, &q.slot)
+}
+
+// endPartition continues with the next partition. If a key of the current one has changed,
+// the partition is read again after the others.
+func (q *pusher) endPartition(now core.Now) {
+	invariant.Check(q.scan.done && len(q.keys.open) == 0, "the push of a partition ends when all its keys were read and sent")
+	partition, again := q.partitions[0], q.scan.again
+	q.partitions, q.scan = q.partitions[1:], scan{}
+	q.due, q.changed = now.Mono, true
+	if again {
+		q.partitions = append(q.partitions, partition)
+		q.waitUntil(now, now.Mono+retryPause)
+	} else if len(q.partitions) == 0 {
+		q.pool.Release(now.Mono, &q.slot)
+	}
+}
+
+// pushTo sends an owner the keys of the window that it has not stored yet. Large ones move to their own queue.
+func (q *pusher) pushTo(now core.Now, owner id.Node, out *core.Out) {
+	for _, p := range slices.Clone(q.keys.open) {
+		switch t := p.target(owner); {
 		case t.acked:
 		case p.set.Size() > id.LargeBytes:
-			h.addLarge(&largeKey{partition: q.partitions[0], key: p.key, peers: targetsOf(h.liveOwners(q.partitions[0]))})
-			q.window[slot] = nil
+			q.large.add(&largeKey{transfer: newTransfer(p.partition, q.liveOwners(p.partition)), origin: largePushes{q}, key: p.key, waits: true})
+			q.keys.remove(p)
 		default:
-			h.sendPush(now, uint32(slot), p, t, out)
+			q.sendKey(now, p, t, out)
 		}
 	}
 }
 
-// sendPush sends a key to one of its owners.
-func (h *Handoff) sendPush(now core.Now, slot uint32, p *push, t *target, out *core.Out) {
-	if h.callOwner(now, pushReqSlot+slot, t, p.set.Size(), &core.Apply{Key: p.key, Set: p.set}, out) {
-		h.moved += uint64(p.key.Len() + p.set.Size())
+// sendDue sends the requests of the window whose next try is due.
+func (q *pusher) sendDue(now core.Now, out *core.Out) {
+	for l, t := range q.lists.dueBy(now.Mono) {
+		q.askForList(now, l, t, out)
+	}
+	for p, t := range q.keys.dueBy(now.Mono) {
+		q.sendKey(now, p, t, out)
+	}
+	q.removeStored(now, out) // an owner that is missing may not be needed any more
+}
+
+// sendKey sends a key to one of its owners.
+func (q *pusher) sendKey(now core.Now, p *push, t *target, out *core.Out) {
+	if q.callOwner(now, &p.transfer, t, &core.Apply{Key: p.key, Set: p.set}, out) {
+		q.pool.ChargeRemote(now.Mono, &q.slot, admission.MessageCost+p.set.Size())
+		q.moved += uint64(p.key.Len() + p.set.Size())
 	}
 }
 
 // callOwner sends a request about the window, and reports whether the breaker has allowed it.
-func (h *Handoff) callOwner(now core.Now, slot uint32, t *target, cost int, m core.Message, out *core.Out) bool {
+func (q *pusher) callOwner(now core.Now, x *transfer, t *target, m core.Message, out *core.Out) bool {
 	invariant.Check(!t.acked, "an owner that has acknowledged a request does not get it again")
-	invariant.Check(t.node != h.config.Self, "a node pushes no key to itself")
-	if h.caller.Open(t.node) {
+	invariant.Check(t.node != q.config.Self, "a node pushes no key to itself")
+	if q.caller.Open(t.node) {
 		t.due = now.Mono + retryPause
 		return false
 	}
-	h.caller.Try(&t.call, t.node)
-	t.due = now.Mono + h.answerTimeout(t.node)<<min(t.tries, maxDoublings)
-	if slot == listReqSlot && h.view.Format >= core.FormatCells { // the owner keeps its own rate
-		h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+cost)
-	} else {
-		h.pool.ChargeRemote(now.Mono, &h.pushSlot, admission.MessageCost+cost)
-	}
-	out.Sends = append(out.Sends, h.envelope(t.node, h.pushes.partitions[0], slot, h.pushes.generation, t.due, m))
+	q.send(x, t, now.Mono+q.large.smallTimeout(t.node)<<min(t.tries, maxDoublings), m, out)
 	return true
 }
 
-// answerTimeout returns how long a node has for its answer to a small set. Large sets that are
-// sent to the same node may delay it.
-func (h *Handoff) answerTimeout(n id.Node) time.Duration { return peercall.Wait(h.largeBytesTo(n), 0) }
-
-// liveOwners returns the owners of a partition in all live layouts.
-func (h *Handoff) liveOwners(p ring.Partition) (peers []id.Node) {
-	for _, l := range h.view.Layouts.Live {
-		for _, owner := range l.Owners(p) {
-			if !slices.Contains(peers, owner) {
-				peers = append(peers, owner)
-			}
-		}
-	}
-	return peers
-}
-
-// fillPushWindow reads and sends the next keys of the current partition, or ends the
-// partition.
-func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
-	q := &h.pushes
-	partition := q.partitions[0]
-	switch {
-	case q.done && h.countLargeIn(partition, "") > 0:
-		q.due = core.Never // until the large keys are pushed, see endLarge
-		h.pool.Release(now.Mono, &h.pushSlot)
-		return
-	case q.done:
-		h.endPushPartition(now)
-		return
-	case !h.canAddLarge(""):
-		q.due = now.Mono + retryPause
-		h.pool.Release(now.Mono, &h.pushSlot)
+func (q *pusher) answered(now core.Now, e *core.Envelope, out *core.Out) {
+	if _, t := q.lists.awaited(e.Req, e.From); t != nil {
+		q.listAnswered(now, t, e, out)
 		return
 	}
-	if !h.pool.MayStep(now.Mono, &h.pushSlot) {
-		return
+	if q.keys.inWindow(e.Req) {
+		q.slot.SetRemoteRate(core.RateOf(e.Msg))
 	}
-	first, last := h.view.ReadLayout().Range(partition)
-	items, done, batch := h.local.CachedChunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
-	if batch != 0 {
-		q.due = now.Mono + retryPause // a key is pushed only when it is durable here
-		h.pool.Release(now.Mono, &h.pushSlot)
-		return
-	}
-	list, covered := h.listRequest(q.after, items)
-	q.list, q.done, q.due = list, done && covered == len(items), now.Mono
-	owners := h.liveOwners(partition)
-	for _, item := range items[:covered] {
-		q.after = item.Key
-		q.window = append(q.window, &push{key: item.Key, set: item.Set, peers: targetsOf(owners)})
-	}
-	invariant.Check(len(q.window) <= pushWindow, "each key of a window has its own request slot")
-	if q.list != nil {
-		h.askForLists(now, owners, out)
-		return
-	}
-	for _, owner := range owners {
-		h.pushTo(now, owner, out)
-	}
-	h.completePushes(now, out) // all of them may be large
-}
-
-// endPushPartition continues with the next partition. If a key of the current one has changed,
-// the partition is read again after the others.
-func (h *Handoff) endPushPartition(now core.Now) {
-	q := &h.pushes
-	invariant.Check(q.done && len(q.window) == 0, "the push of a partition ends when all its keys were read and sent")
-	partition, reread := q.partitions[0], q.reread
-	*q = pushes{partitions: q.partitions[1:], generation: q.generation, due: now.Mono}
-	if reread {
-		q.partitions = append(q.partitions, partition)
-		q.due = now.Mono + retryPause
-	}
-	if len(q.partitions) == 0 || reread {
-		h.pool.Release(now.Mono, &h.pushSlot)
-	}
-	h.changed = true
-}
-
-// pushAnswered processes an owner's acknowledgement or refusal.
-func (h *Handoff) pushAnswered(now core.Now, slot uint32, e *core.Envelope, out *core.Out) {
-	t := h.pushes.awaited(slot, e.From)
+	_, t := q.keys.awaited(e.Req, e.From)
 	if t == nil {
 		return
 	}
 	switch e.Msg.(type) {
 	case *core.Applied:
-		h.caller.Answered(now.Mono, &t.call, 0, out)
-		t.acked = true
-		h.continuePushes(now, out)
+		q.acknowledge(now, t, out)
+		if q.removeStored(now, out) {
+			q.tick(now, out)
+		}
 	case *core.Refused:
-		h.caller.RefusedBy(&t.call, e, out)
+		q.caller.RefusedBy(&t.call, e, out)
 		t.due = now.Mono + retryPause
 	}
 }
 
-// continuePushes removes the keys that all owners have stored, and then reads the next window.
-func (h *Handoff) continuePushes(now core.Now, out *core.Out) {
-	if h.completePushes(now, out) {
-		h.tickPushes(now, out)
+func (q *pusher) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	var t *target
+	if q.lists.inWindow(e.Req) {
+		_, t = q.lists.notSent(q.caller, e, out)
+	} else {
+		_, t = q.keys.notSent(q.caller, e, out)
+	}
+	if t != nil {
+		t.due = now.Mono + retryPause
 	}
 }
 
-// completePushes removes the keys of the window that all owners have stored. It reports whether
-// the window is complete.
-func (h *Handoff) completePushes(now core.Now, out *core.Out) bool {
-	q := &h.pushes
-	left := 0
-	for slot, p := range q.window {
-		switch {
-		case p == nil:
-		case !h.isStored(q.partitions[0], p.peers):
-			left++
-		default:
-			if !h.removePushed(q.partitions[0], p.key, p.set, p.peers, out) {
-				q.reread = true
-			}
-			q.window[slot] = nil
+// removeStored removes the keys of the window that their owners have stored. It reports whether
+// that has ended the window.
+func (q *pusher) removeStored(now core.Now, out *core.Out) bool {
+	q.keys.open = slices.DeleteFunc(q.keys.open, func(p *push) bool {
+		stored := q.isStored(&p.transfer)
+		if stored {
+			q.removeKey(&p.transfer, p.key, p.set, out)
 		}
-	}
-	if left > 0 || len(q.window) == 0 {
+		return stored
+	})
+	if !q.keys.endWindow() {
 		return false
 	}
-	q.window, q.list, q.lists = q.window[:0], nil, nil
-	q.generation++
+	q.lists = inflight[*listing]{}
 	q.due = max(q.due, now.Mono) // an owner may have asked for a pause
 	return true
 }
 
-// removePushed removes an unowned key whose set the peers have stored. It returns false if the key has changed since.
-func (h *Handoff) removePushed(p ring.Partition, key core.Key, set version.Siblings, peers []target, out *core.Out) bool {
-	invariant.Require(!h.Owns(p), "a node removes only keys that it owns in no live layout")
-	invariant.Require(h.hasWriteQuorums(p, peers), "a key is removed only when W owners in each live layout have stored it")
-	return h.local.Remove(key, set, out)
+// removeKey removes an unowned key whose set the owners have stored. If the key has changed since, it is pushed again.
+func (q *pusher) removeKey(x *transfer, key core.Key, set version.Siblings, out *core.Out) {
+	invariant.Require(!q.Owns(x.partition), "a node removes only keys that it owns in no live layout")
+	invariant.Require(q.hasWriteQuorums(x), "a key is removed only when W owners in each live layout have stored it")
+	if !q.local.Remove(key, set, out) {
+		q.stored(x.partition)
+	}
 }
 
-// pushFailed processes the report that a push or the request for a list was never sent.
-func (h *Handoff) pushFailed(now core.Now, slot uint32, peer id.Node, out *core.Out) {
-	if t := h.pushes.awaited(slot, peer); t != nil {
-		h.caller.Failed(&t.call, peercall.NotSent, out)
-		t.due = now.Mono + retryPause
+// isStored reports whether this node may remove an unowned key: all owners have stored it. A
+// node that leaves does not wait for owners that cannot be reached, if W others have stored the
+// key in each live layout, as after a write. Anti-entropy repairs the rest.
+func (q *pusher) isStored(x *transfer) bool {
+	if x.allAcked() {
+		return true
 	}
+	return q.isLeaving() && !x.awaits(q.isReachable) && q.hasWriteQuorums(x)
+}
+
+// hasWriteQuorums reports whether W owners in each live layout have acknowledged a transfer.
+func (q *pusher) hasWriteQuorums(x *transfer) bool {
+	return !slices.ContainsFunc(q.view.Layouts.Live, func(l *ring.Layout) bool {
+		stored := 0
+		for _, t := range x.targets {
+			if t.acked && l.Owns(t.node, x.partition) {
+				stored++
+			}
+		}
+		return stored < l.WriteQuorum(q.config.W)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
 
 // refills counts what a new disk has copied since the start of the process, for operators.
@@ -12,16 +13,6 @@ type refills struct {
 	incomplete uint32  // see core.Fill
 	bytes      uint64  // of keys and sets
 	shares     float64 // the partitions that these bytes have covered, with parts of partitions
-}
-
-// noteEnd counts a complete pull. whole says that it has read enough filled owners.
-func (f *refills) noteEnd(p *pull, whole bool) {
-	if p.refill {
-		f.filled++
-	}
-	if !whole {
-		f.incomplete++
-	}
 }
 
 // shareOf returns the share of the partition that a source has sent. Keys are spread evenly over its positions.
@@ -39,33 +30,38 @@ func (p *pull) shareOf(s *source) float64 {
 }
 
 // noteShare notes how far a refill is after a chunk of a source.
-func (h *Handoff) noteShare(p *pull, s *source) {
+func (p *pull) noteShare(s *source) {
 	if share := p.shareOf(s); p.refill && share > p.share {
-		h.fill.shares += share - p.share
-		p.share, h.changed = share, true
+		p.puller.fill.shares += share - p.share
+		p.share, p.changed = share, true
 	}
 }
 
-// fillReport returns the progress of this shard's refills.
-func (h *Handoff) fillReport() core.Fill {
-	f, sharesLeft := core.Fill{Bytes: h.fill.bytes, Incomplete: h.fill.incomplete}, 0.0
-	for _, p := range slices.Concat(h.pulls, h.blocked) {
+// report adds the progress of the pulls to a report.
+func (q *puller) report(r *core.ShardReport) {
+	r.Synced, r.Pulls, r.PullsLeft = q.synced, q.planned, q.countGains()
+	invariant.Check(r.PullsLeft <= r.Pulls, "a layout change waits only for pulls that were planned")
+	f, sharesLeft := core.Fill{Bytes: q.fill.bytes, Incomplete: q.fill.incomplete}, 0.0
+	for _, p := range slices.Concat(q.pulls, q.blocked) {
+		if !p.held {
+			r.Copying++
+		}
 		if p.refill {
 			f.Left++
 			sharesLeft += 1 - p.share
 		}
 	}
-	f.Partitions = h.fill.filled + f.Left
-	if h.fill.shares > 0 {
-		f.BytesLeft = uint64(min(float64(f.Bytes)*sharesLeft/h.fill.shares, maxEstimate))
+	f.Partitions = q.fill.filled + f.Left
+	if q.fill.shares > 0 {
+		f.BytesLeft = uint64(min(float64(f.Bytes)*sharesLeft/q.fill.shares, maxEstimate))
 	}
-	for _, p := range h.blocked {
-		if i := slices.IndexFunc(p.sources, func(s source) bool { return h.needs(p, &s) }); i >= 0 && p.refill {
+	for _, p := range q.blocked {
+		if i := p.firstNeeded(); i >= 0 && p.refill {
 			f.WaitsFor = p.sources[i].node
 			break
 		}
 	}
-	return f
+	r.Fill = f
 }
 
 // maxEstimate limits the estimate of a shard's missing bytes, so that the sum of all shards cannot overflow.

@@ -10,19 +10,22 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// Serve answers a request for a chunk. The caller has checked its cluster, deadline and stamp. A
-// node that no longer owns the partition may have removed some of it, and serves only its hints.
-func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
+// server answers the pulls of other nodes. It keeps no state between two requests.
+type server struct{ *shard }
+
+// serve sends a chunk. A node that no longer owns the partition may have removed some of it, and serves only its hints.
+func (s server) serve(now core.Now, e *core.Envelope, out *core.Out) {
 	m := e.Msg.(*core.Pull)
-	reply := h.view.Answer(e, now.Mono+id.MaxMessageAge, nil)
-	if !h.hasAdopted(e.From, m.Layout) || int(e.Partition) >= h.view.ReadLayout().Partitions() || !m.Hints && !h.Owns(e.Partition) {
+	reply := s.view.Answer(e, now.Mono+id.MaxMessageAge, nil)
+	known := s.hasAdopted(e.From, m.Layout) && int(e.Partition) < s.view.ReadLayout().Partitions()
+	if !known || !m.Hints && !s.Owns(e.Partition) {
 		reply.Msg = &core.Refused{Why: core.RefusedBehind}
 		out.Sends = append(out.Sends, reply)
 		return
 	}
-	read := h.chunkFor
+	read := s.chunkFor
 	if m.Hints {
-		read = h.hintsFor
+		read = s.hintsFor
 	}
 	chunk, batch := read(e.Partition, m, out)
 	if out.Failed != nil {
@@ -30,7 +33,7 @@ func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	invariant.Check(m.Hints || len(chunk.Items) <= chunkKeys, "a chunk has at most chunkKeys replicas")
 	if len(chunk.Items) > 0 {
-		chunk.Pause = h.pool.Serve(now.Mono, chunkCost(chunk))
+		chunk.Pause = s.pool.Serve(now.Mono, chunkCost(chunk))
 	}
 	reply.Msg = chunk
 	out.SendAfter(batch, &reply)
@@ -38,39 +41,39 @@ func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 
 // hasAdopted reports whether this node has adopted the layout in which a member becomes an owner. If the member belongs
 // to another site, it is enough that this node knows the layout, because then it also sends its writes there.
-func (h *Handoff) hasAdopted(n id.Node, layout ring.Name) bool {
-	if p, ok := h.view.Peer(n); ok && h.view.IsForeign(n) {
-		site := h.view.FindSite(p.Site)
+func (s server) hasAdopted(n id.Node, layout ring.Name) bool {
+	if p, ok := s.view.Peer(n); ok && s.view.IsForeign(n) {
+		site := s.view.FindSite(p.Site)
 		return site != nil && site.Layouts.Stamp().Layout == layout
 	}
-	return h.view.Stamp().Layout == layout
+	return s.view.Stamp().Layout == layout
 }
 
 // hintsFor returns the next hints of a partition, whoever they are for. The batch makes them durable.
-func (h *Handoff) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
-	first, last := h.view.ReadLayout().Range(p)
+func (s server) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
+	first, last := s.view.ReadLayout().Range(p)
 	options := core.ListOptions{Data: true, Limit: core.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
-	page, batch := h.local.List(first, last, &core.List{After: m.After, Hints: true, ListOptions: options}, out)
+	page, batch := s.local.List(first, last, &core.List{After: m.After, Hints: true, ListOptions: options}, out)
 	return &core.PullReply{Items: page.Items, Done: page.Done, Through: page.Through}, batch
 }
 
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The
 // batch makes it durable. If the new owner has most of the keys, one chunk covers many of them.
-func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
-	first, last := h.view.ReadLayout().Range(p)
+func (s server) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
+	first, last := s.view.ReadLayout().Range(p)
 	known := slices.Sorted(slices.Values(m.Known))
-	chunk = &core.PullReply{Through: m.After, Unfilled: !h.local.IsFilled(p), Kept: h.view.Kept.MayHaveMore(h.view.ReadLayout(), p)}
-	if root, _ := h.local.Content(p); root == m.Root && root != (core.TreeHash{}) {
+	chunk = &core.PullReply{Through: m.After, Unfilled: !s.local.IsFilled(p), Kept: s.view.Kept.MayHaveMore(s.view.ReadLayout(), p)}
+	if root, _ := s.local.Content(p); root == m.Root && root != (core.TreeHash{}) {
 		chunk.Done = true
 		return chunk, 0
 	}
-	left := core.Limit{Keys: cmp.Or(h.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, h.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
+	left := core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, s.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
 	for range 1 << maxEqual {
 		limit := left
 		if !m.Until.IsZero() { // most of a larger read may be behind it
 			limit.Bytes = min(limit.Bytes, chunkBytes)
 		}
-		items, done, f := h.local.Chunk(first, last, chunk.Through, limit, out)
+		items, done, f := s.local.Chunk(first, last, chunk.Through, limit, out)
 		batch = max(batch, f)
 		for _, item := range items {
 			if !m.Until.IsZero() && m.Until.Compare(item.Key) < 0 {
@@ -78,14 +81,16 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 				return chunk, batch
 			}
 			chunk.Through = item.Key
-			if !h.isAmong(known, &item) {
+			if !s.isAmong(known, &item) {
 				chunk.Items = append(chunk.Items, item)
 				left.Keys--
 				left.Bytes -= item.Key.Len() + item.Set.Size()
 			}
 		}
 		chunk.Done = done
-		if done || left.Keys <= 0 || left.Bytes <= 0 || chunk.Through.Equal(m.Until) || out.Failed != nil {
+		full := left.Keys <= 0 || left.Bytes <= 0
+		covered := done || chunk.Through.Equal(m.Until)
+		if full || covered || out.Failed != nil {
 			break
 		}
 	}
@@ -93,10 +98,10 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 }
 
 // isAmong reports whether sorted hashes have that of an item. For an empty disk there are none, and nothing is hashed.
-func (h *Handoff) isAmong(hashes []uint64, item *core.Item) bool {
+func (s server) isAmong(hashes []uint64, item *core.Item) bool {
 	if len(hashes) == 0 {
 		return false
 	}
-	_, found := slices.BinarySearch(hashes, h.local.Hash(item.Key, item.Set)[0])
+	_, found := slices.BinarySearch(hashes, s.local.Hash(item.Key, item.Set)[0])
 	return found
 }

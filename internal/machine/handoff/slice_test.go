@@ -87,7 +87,7 @@ func TestChunksAreIngestedInSlices(t *testing.T) {
 func TestSliceOfASilentSourceIsStored(t *testing.T) {
 	s := newStreaming(t, 1<<20)
 	s.untilSliceIsOpen()
-	s.down = []id.Node{s.a.pulls[0].sources[0].node}
+	s.down = []id.Node{s.a.puller.pulls[0].sources[0].node}
 	if sizes := fmt.Sprint(s.finish()); sizes != "[8 32]" {
 		t.Errorf("the ingests have %s keys; want [8 32]", sizes)
 	}
@@ -95,7 +95,7 @@ func TestSliceOfASilentSourceIsStored(t *testing.T) {
 
 // untilSliceIsOpen runs until a has the first chunk, and has asked for the second one.
 func (s *streaming) untilSliceIsOpen() {
-	for s.a.pulls[0].slice == nil && s.deliver() {
+	for s.a.puller.pulls[0].slice == nil && s.deliver() {
 	}
 }
 
@@ -104,7 +104,7 @@ func crashInIngest(t *testing.T) string {
 	t.Helper()
 	s := newStreaming(t, 2*chunkBytes)
 	s.nextIngest()
-	s.down = []id.Node{s.a.pulls[0].sources[1].node}
+	s.down = []id.Node{s.a.puller.pulls[0].sources[1].node}
 	s.crash()
 	s.finish()
 	return unless(s.a.countKeys() == len(s.keys), "a has %d of the %d keys of its source", s.a.countKeys(), len(s.keys))

@@ -53,7 +53,7 @@ func TestPullsHoldASlotEach(t *testing.T) {
 	b.tick(time.Minute)
 	b.expect("without a slot", 0, 0)
 	b.slots(1)
-	for steps := 0; len(b.pulls) > 0 && steps < 100; steps++ {
+	for steps := 0; len(b.puller.pulls) > 0 && steps < 100; steps++ {
 		b.tick(0)
 		b.expect("with one", 1, 1)
 		b.answerAll(func(core.Envelope) core.Message {
@@ -96,7 +96,7 @@ func TestTimedOutPullsHoldNoSlot(t *testing.T) {
 		b := newBench(t, "d")
 		b.slots(1)
 		b.view(core.PhaseCopy, old, next)
-		for step := 0; step < 1000 && len(b.pulls) > 0; step++ {
+		for step := 0; step < 1000 && len(b.puller.pulls) > 0; step++ {
 			if step > 200 || rng.IntN(40) == 0 {
 				b.answerAll(emptyChunk)
 			}
@@ -104,8 +104,8 @@ func TestTimedOutPullsHoldNoSlot(t *testing.T) {
 			b.tick(100 * time.Millisecond)
 			b.pool.EndRound(b.now.Mono)
 		}
-		if len(b.pulls) > 0 || b.pool.InUse() > 0 {
-			t.Errorf("seed %d: %d pulls remain, %d slots are in use", seed, len(b.pulls), b.pool.InUse())
+		if len(b.puller.pulls) > 0 || b.pool.InUse() > 0 {
+			t.Errorf("seed %d: %d pulls remain, %d slots are in use", seed, len(b.puller.pulls), b.pool.InUse())
 		}
 	}
 }

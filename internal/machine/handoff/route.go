@@ -1,0 +1,154 @@
+package handoff
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// maxHintPause is the maximum pause after a node has not answered. The pauses begin with
+// retryPause and double. Usually the view shows at once that a node has returned. The
+// pauses are for failures that no view shows, for example between two nodes that all
+// others can reach.
+const maxHintPause = 10 * time.Second
+
+// router decides which nodes get a hint, and which hints must wait.
+type router struct {
+	*shard
+	pauses  map[id.Node]pause // of nodes that do not take their hints; never iterated
+	retryAt time.Duration     // when the hints that the current sweep has skipped can be sent
+}
+
+// pause is the time in which no hints are sent to a node.
+type pause struct {
+	until time.Duration
+	tries int
+}
+
+// retryBy notes that a hint has to wait, and can be sent at this time.
+func (r *router) retryBy(at time.Duration) { r.retryAt = min(r.retryAt, at) }
+
+// growingPause returns the pause after a failure, which doubles with each earlier one.
+func growingPause(earlier int) time.Duration {
+	return min(retryPause<<min(earlier, 10), maxHintPause)
+}
+
+// pause stops hints to a node for a time that doubles with each pause. Failures during a
+// pause do not extend it.
+func (r *router) pause(now core.Now, n id.Node) {
+	if p := r.pauses[n]; p.until <= now.Mono {
+		r.pauses[n] = pause{until: now.Mono + growingPause(p.tries), tries: p.tries + 1}
+	}
+	r.retryBy(r.pauses[n].until)
+}
+
+// resume ends the pause of a node.
+func (r *router) resume(n id.Node) { delete(r.pauses, n) }
+
+// canCallNow reports whether a node can be reached and is not paused. If it is paused, a sweep
+// begins at the end of the pause.
+func (r *router) canCallNow(now core.Now, n id.Node) bool {
+	if !r.isReachable(n) {
+		return false
+	}
+	until := r.pauses[n].until
+	if until > now.Mono {
+		r.retryBy(until)
+	}
+	return until <= now.Mono
+}
+
+// address sets who must acknowledge a hint: its receivers, or other nodes that keep it if some of
+// the receivers cannot be reached. It returns false if the hint must wait.
+func (r *router) address(now core.Now, hint *delivery, o core.HintOwner, known *copies) bool {
+	p := hint.partition
+	receivers, toSelf := r.receivers(p, hint.owner)
+	if r.canReceive(now, p, hint.owner) {
+		hint.transfer, hint.toSelf = newTransfer(p, receivers), toSelf
+		return true
+	}
+	var keepers []id.Node
+	unreachable := slices.ContainsFunc(receivers, func(n id.Node) bool { return !r.isReachable(n) })
+	switch {
+	case r.isLeaving() && o.Data && unreachable:
+		keepers = r.successors(now, p, hint.owner)
+	case !r.isLeaving() && o.Since != 0:
+		keepers = r.moreKeepers(now, p, hint.owner, known)
+	}
+	hint.transfer, hint.passedOn = newTransfer(p, keepers), true
+	return len(keepers) > 0
+}
+
+// receivers returns the nodes that must acknowledge the hints for an owner: the owner, or the
+// current owners if it has lost the partition. toSelf reports whether this node is one of
+// them; peers are the others.
+func (r *router) receivers(p ring.Partition, owner id.Node) (peers []id.Node, toSelf bool) {
+	if owner == r.config.Self {
+		return nil, true // this node stored it before it became an owner, so nothing must be sent
+	}
+	if r.view.Layouts.Owns(owner, p) {
+		return []id.Node{owner}, false
+	}
+	if site := r.view.FindSiteOwner(owner); site != nil {
+		owners := site.Layouts.Newest().Owners(p)
+		i := max(0, slices.IndexFunc(owners, r.isReachable)) // in another site, one owner is enough
+		return []id.Node{owners[i]}, false
+	}
+	all := r.liveOwners(p)
+	if bug.On(bug.HintToFormerOwner) {
+		all = []id.Node{owner}
+	}
+	toSelf = slices.Contains(all, r.config.Self)
+	return slices.DeleteFunc(all, func(n id.Node) bool { return n == r.config.Self }), toSelf
+}
+
+// canReceive reports whether all receivers of an owner's hints are alive and not paused. If
+// only a pause prevents the delivery, a sweep begins at its end.
+func (r *router) canReceive(now core.Now, p ring.Partition, owner id.Node) bool {
+	peers, _ := r.receivers(p, owner)
+	return !slices.ContainsFunc(peers, func(n id.Node) bool { return !r.canCallNow(now, n) })
+}
+
+// request returns the message that gives a set to an owner, or to another node that keeps it for the owner.
+func (r *router) request(key core.Key, set version.Siblings, owner id.Node, passedOn bool) core.Message {
+	switch {
+	case passedOn:
+		return &core.Hint{Key: key, Set: set, Owner: owner}
+	case r.view.FindSiteOwner(owner) != nil && !r.view.Layouts.Owns(owner, r.view.ReadLayout().At(key.Position())):
+		return &core.Relay{Key: key, Set: set}
+	}
+	return &core.Apply{Key: key, Set: set}
+}
+
+// successorCount returns how many nodes must take a hint before this node may remove it. Each of them may have
+// the write already, so it takes W of them to be sure that as many copies remain (scenario one-successor).
+func (r *router) successorCount() (count int) {
+	if bug.On(bug.PassToFewer) {
+		return 1
+	}
+	for _, l := range r.view.Layouts.Live {
+		count = max(count, l.WriteQuorum(r.config.W))
+	}
+	return count
+}
+
+// successors returns the nodes that will keep the hints of a partition for an owner after this node has left, or none
+// if too few can be reached. Fallbacks come before owners, and nodes that refuse hints come last.
+func (r *router) successors(now core.Now, p ring.Partition, owner id.Node) []id.Node {
+	want := r.successorCount()
+	nodes := r.keepers(now, p, append(r.liveOwners(p), owner), want)
+	for _, n := range r.liveOwners(p) {
+		if n != owner && r.canKeep(now, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	if len(nodes) < want {
+		return nil
+	}
+	return r.refusingLast(nodes)[:want]
+}
