@@ -78,6 +78,7 @@ type operation struct {
 	site            int  // whose owners had to answer when it began
 	answeredIn      int  // the site that has answered
 	byWrongClock    bool // see readsByWrongClock
+	byOldLayout     bool // see usesLayoutOfCopy
 	// via and done are set for a request of a Cluster: the node that gets it, and who gets its result.
 	via  *process
 	done func(*core.Result)
@@ -517,6 +518,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 // answerAttempt checks the result of an attempt and sends it to the client.
 func (w *workload) answerAttempt(p *process, a *attempt, r *core.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
+	a.operation.byOldLayout = w.usesLayoutOfCopy(p, a.operation.key)
 	a.operation.listed(r)
 	w.emit(answered{p, a, r})
 	if w.continueCommand(p, a, r) {

@@ -63,13 +63,6 @@ func newHolderStage(t *testing.T) *holderStage {
 	return s
 }
 
-func (s *holderStage) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
 // setLimit sets the limit of fallbacks, and runs until a node has a layout with it, and for another minute.
 func (s stage) setLimit(limit, node int) {
 	s.t.Helper()

@@ -70,7 +70,20 @@ func (o *operation) stillOwed(r *core.Result, must owed) owed {
 	if isReduced(r) || o.answeredIn != o.site {
 		return owed{}
 	}
+	if o.byOldLayout {
+		must.except(must.mints, recentCopy)
+	}
 	return must
+}
+
+// usesLayoutOfCopy reports whether p counts a node as an owner of k, by a layout that this node had left before it got a recent
+// copy of its disk. The copy then also lacks the writes that only the later owners have stored.
+func (w *facts) usesLayoutOfCopy(p *process, k *keyHistory) bool {
+	return p.view != nil && slices.ContainsFunc(w.nodes, func(q *process) bool {
+		left := q.lostDisk.newestStamp
+		wentBack := q.stamp.Older(left) && !q.lostDisk.onOldCopy
+		return wentBack && p.stamp.Older(left) && p.view.Layouts.Owns(q.id, w.partitionOf(k.position()))
+	})
 }
 
 // mayShowOldData reports whether an answer may come from an old disk whose clock was restored with it.
