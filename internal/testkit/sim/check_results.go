@@ -124,6 +124,10 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 				k.strict[site][wr.required].Add(i)
 			}
 		}
+		if o.byOldLayout { // the present owners may get it only later
+			k.notRestored.Add(i)
+			k.reverted.Add(i)
+		}
 		given.seen.Add(i)
 		given.seen.AddAll(k.Replaced(i))
 	}

@@ -75,8 +75,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"design.md", "The value is lost if all nodes that stored it lose their disks before they copy it.",
 		},
 		recentCopy: {
-			"recent-copy", "a write that a restored disk lacks", "until all owners have it again, or the node has its newest layout again",
-			"design.md", "After a node has started from a recent snapshot of its disk, a strict read can miss the writes that the snapshot lacks, until the node has received them again.",
+			"recent-copy", "a write that a restored disk lacks, or that its layout has placed", "until all owners have it again, or the node has its newest layout again",
+			"design.md", "After a node has started from a snapshot of its disk, a strict read can miss the writes that the snapshot lacks, and those that the node accepts by the snapshot's layout, until all owners have them.",
 		},
 		oldDisk: {
 			"old-disk", "reads", "while a node runs on an old disk with its old clock",

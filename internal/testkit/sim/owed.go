@@ -76,13 +76,12 @@ func (o *operation) stillOwed(r *core.Result, must owed) owed {
 	return must
 }
 
-// usesLayoutOfCopy reports whether p counts a node as an owner of k, by a layout that this node had left before it got a recent
+// usesLayoutOfCopy reports whether p counts a node as an owner of k, by a layout that this node had left before it got a
 // copy of its disk. The copy then also lacks the writes that only the later owners have stored.
 func (w *facts) usesLayoutOfCopy(p *process, k *keyHistory) bool {
 	return p.view != nil && slices.ContainsFunc(w.nodes, func(q *process) bool {
 		left := q.lostDisk.newestStamp
-		wentBack := q.stamp.Older(left) && !q.lostDisk.onOldCopy
-		return wentBack && p.stamp.Older(left) && p.view.Layouts.Owns(q.id, w.partitionOf(k.position()))
+		return q.stamp.Older(left) && p.stamp.Older(left) && p.view.Layouts.Owns(q.id, w.partitionOf(k.position()))
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // newFormerOwnerStage takes a snapshot of A, and then moves the partition of k from A to another node. N is 2.
@@ -58,17 +59,35 @@ func (s *fillStage) reconnect(node int) {
 // A snapshot has the layout of its time. So its node answers for a partition that it has given away, and misses writes that
 // its lost disk never had. The excuse ends when the node has the present layout.
 func TestLayoutOfSnapshotIsExcused(t *testing.T) {
-	s := newFormerOwnerStage(t, 1, 2)
-	s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	for _, age := range []time.Duration{0, id.MaxDiskAge + time.Minute} {
+		s := newFormerOwnerStage(t, 1, 2)
+		s.run(age)
+		s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+		s.revertAlone(s.a)
+		s.missUntilReconnected(s.a)
+	}
+}
+
+// With W=1, such a node also acknowledges a strict write that the present owners lack.
+func TestWriteByLayoutOfSnapshotIsExcused(t *testing.T) {
+	s := newFormerOwnerStage(t, 2, 1)
 	s.revertAlone(s.a)
-	if got := s.get(s.a, true); got.Code != core.CodeNotFound {
-		t.Fatalf("a get through the isolated node ends with %v", got.Code)
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	s.missUntilReconnected(s.b)
+}
+
+// missUntilReconnected expects that a strict read through a node misses k with an excuse, and finds k when A is back.
+func (s *fillStage) missUntilReconnected(node int) {
+	s.t.Helper()
+	if got := s.get(node, true); got.Code != core.CodeNotFound {
+		s.t.Fatalf("while A is isolated, a get ends with %v", got.Code)
 	}
 	s.reconnect(s.a)
-	if got := s.get(s.a, true); got.Code != core.CodeOK {
-		t.Errorf("a later get ends with %v", got.Code)
+	s.run(2 * time.Minute)
+	if got := s.get(node, true); got.Code != core.CodeOK {
+		s.t.Errorf("a later get ends with %v", got.Code)
 	}
 	if found, n := s.end(), s.w.report.Stats.Excuses[recentCopy]; n != 1 || found != "" {
-		t.Errorf("the excuse was needed %d times, and the violations are %q", n, found)
+		s.t.Errorf("the excuse was needed %d times, and the violations are %q", n, found)
 	}
 }
