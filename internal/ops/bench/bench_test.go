@@ -312,7 +312,7 @@ func TestFill(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 		for i := range uint64(100) {
-			if n := db.puts[keyName(i)]; n != 1 {
+			if n := db.puts[KeyName(i)]; n != 1 {
 				t.Errorf("key %d was written %d times", i, n)
 			}
 		}
@@ -431,10 +431,10 @@ func TestLatestReadsExistingKeys(t *testing.T) {
 		inserted := uint64(r.ByOp["insert"].Operations)
 		newReads := 0
 		for key, n := range db.gets {
-			if key >= keyName(100) {
+			if key >= KeyName(100) {
 				newReads += n
 			}
-			if key < keyName(100+inserted) && len(key) == len(keyName(0)) {
+			if key < KeyName(100+inserted) && len(key) == len(KeyName(0)) {
 				continue
 			}
 			t.Errorf("%s was read, but only %d keys were inserted", key, inserted)

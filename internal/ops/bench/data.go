@@ -1,14 +1,23 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 )
 
-// keyName returns the key with number i. All keys have the same length.
-func keyName(i uint64) string { return fmt.Sprintf("user%012d", i) }
+// DefaultPrefix begins the keys of a load whose options have no prefix.
+const DefaultPrefix = "user"
+
+// keyName returns the key with number i. All keys with one prefix have the same length.
+func keyName(prefix string, i uint64) string {
+	return fmt.Sprintf("%s%012d", cmp.Or(prefix, DefaultPrefix), i)
+}
+
+// KeyName returns the key with number i and DefaultPrefix.
+func KeyName(i uint64) string { return keyName("", i) }
 
 // valueOffsets is the number of offsets in the random bytes at which a value can begin. It
 // is large, so that two values are rarely equal.

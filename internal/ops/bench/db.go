@@ -20,6 +20,33 @@ type DB interface {
 	Delete(ctx context.Context, key string) error
 }
 
+// New returns a load on db.
+func New(db DB, o Options) *Load {
+	return newLoad(o, func(ctx context.Context, c *caller, op Op, i uint64) error {
+		key := keyName(c.opts.Prefix, i)
+		switch op {
+		case OpGet:
+			return db.Get(ctx, key)
+		case OpModify:
+			return db.Modify(ctx, key, c.value())
+		case opClean:
+			return db.Delete(ctx, key)
+		default:
+			return db.Put(ctx, key, c.value())
+		}
+	})
+}
+
+// NewFunc returns a load whose only operation is do, on uniformly random keys. Each caller has an index below o.Callers. do
+// must not keep value.
+func NewFunc(do func(ctx context.Context, caller int, key string, value []byte) error, o Options) *Load {
+	o.Workload = only("", OpPut)
+	o.Distribution = o.Workload.Distribution
+	return newLoad(o, func(ctx context.Context, c *caller, _ Op, i uint64) error {
+		return do(ctx, c.index, keyName(c.opts.Prefix, i), c.value())
+	})
+}
+
 // ErrNotFound means that a key does not exist. It is not counted as a failure.
 var ErrNotFound = errors.New("bench: the key is not found")
 
@@ -32,6 +59,12 @@ type Failure struct {
 func (f *Failure) Error() string { return f.Kind + ": " + f.Err.Error() }
 
 func (f *Failure) Unwrap() error { return f.Err }
+
+// The kinds of failures without an answer of a node.
+const (
+	KindUnreachable = "unreachable" // no node accepts a connection
+	KindConnection  = "connection"  // the connection was lost during a request
+)
 
 // The kinds of errors that are no *Failure.
 const (

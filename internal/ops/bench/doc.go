@@ -1,6 +1,6 @@
 // Package bench generates load for a database and measures its latency and throughput.
 //
-// A [Load] runs the operations of a [Workload] on keys that package keys selects.
+// A [Load] runs the operations of a [Workload], or the commands of a [Job], on keys that package keys selects.
 // [Load.Fill] writes all keys. [Load.Run] measures a run in one of two ways:
 //
 //   - Closed loop: each caller sends its next request when it has an answer. This measures
@@ -11,7 +11,7 @@
 //
 // HDR histograms store the latencies of the whole run, of each kind of operation, and of
 // each segment between events such as the failure of a node. The Go client and package
-// httpkv implement [DB]. Package procs runs nodes as processes, package usage reads their
+// httpkv implement [DB], and package resp implements [Redis]. Package procs runs nodes as processes, package usage reads their
 // use of resources, and package plot draws a result.
 //
 // # Decisions

@@ -56,6 +56,7 @@ type Result struct {
 	// process when it should have. Latencies include it.
 	Pause       float64            `json:"generator_pause_ms"`
 	Interrupted bool               `json:"interrupted,omitempty"`
+	OutOfKeys   bool               `json:"out_of_keys,omitempty"` // the run ended early, because it had deleted all keys
 	ByOp        map[string]Figures `json:"by_op"`
 	Examples    map[string]string  `json:"error_examples,omitempty"` // an error of each kind
 	Marks       []Mark             `json:"events,omitempty"`

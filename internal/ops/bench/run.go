@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -15,11 +16,15 @@ import (
 type Options struct {
 	Workload     Workload
 	Distribution keys.Distribution
-	Keys         uint64        // number of keys that Fill writes, at least 1
+	Prefix       string        // of the keys; empty means DefaultPrefix
+	Keys         uint64        // number of keys, at least 1
+	Stored       uint64        // number of keys that exist already; Fill writes the others
 	ValueBytes   int           // size of each value
+	JSON         bool          // values are those of AppendSession, and not random bytes
 	Callers      int           // number of concurrent callers, at least 1
 	Timeout      time.Duration // of each operation
 	Seed         uint64        // for keys, values and operations
+	RetryFill    bool          // Fill repeats a write after any error, and not only if a node is overloaded
 }
 
 // Plan configures a run.
@@ -50,21 +55,25 @@ type Progress struct {
 	Last              Point         // the last second
 }
 
-// Load runs operations on a database. Only one of its methods may run at a time.
+// Load runs operations on a database. Only one of its methods may run at a time. New, NewJob and
+// NewFunc return one.
 type Load struct {
-	db      DB
+	send    sendFunc
 	opts    Options
 	values  values
 	inserts *inserts
-	runs    uint64 // number of runs and fills; each one uses other random numbers
+	deleted atomic.Uint64 // number of the key that the next OpDelete gets; it may exceed the last key
+	runs    uint64        // number of runs and fills; each one uses other random numbers
 }
 
-// New returns a load on db.
-func New(db DB, o Options) *Load {
+// sendFunc runs an operation of a caller on the key with number i.
+type sendFunc func(ctx context.Context, c *caller, op Op, i uint64) error
+
+func newLoad(o Options, send sendFunc) *Load {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], o.Seed)
 	return &Load{
-		db: db, opts: o,
+		send: send, opts: o,
 		values:  newValues(o.ValueBytes, rand.NewChaCha8(seed)),
 		inserts: newInserts(o.Keys),
 	}
@@ -123,7 +132,7 @@ const (
 // Fill writes each key once. It returns the first error, because results without some keys
 // would be wrong. But it repeats writes that overloaded nodes have refused.
 func (l *Load) Fill(ctx context.Context, progress func(Progress)) (*Result, error) {
-	r, err := l.eachKey(ctx, OpInsert, l.opts.Keys, max(1, fillBytes/max(1, l.opts.ValueBytes)), progress)
+	r, err := l.eachKey(ctx, OpInsert, l.opts.Stored, l.opts.Keys, max(1, fillBytes/max(1, l.opts.ValueBytes)), progress)
 	if err != nil {
 		l.inserts = newInserts(min(r.next.Load(), r.total)) // the other keys were never sent
 	}
@@ -136,13 +145,14 @@ func (l *Load) Keys() uint64 { return l.inserts.count() }
 
 // Clean deletes these keys. It treats errors as Fill does.
 func (l *Load) Clean(ctx context.Context, progress func(Progress)) error {
-	_, err := l.eachKey(ctx, opDelete, l.Keys(), l.opts.Callers, progress)
+	_, err := l.eachKey(ctx, opClean, 0, l.Keys(), l.opts.Callers, progress)
 	return err
 }
 
-// eachKey runs an operation once on each of the first total keys, with a limited number of callers.
-func (l *Load) eachKey(ctx context.Context, op Op, total uint64, callers int, progress func(Progress)) (*run, error) {
+// eachKey runs an operation once on each key from first to before total, with a limited number of callers.
+func (l *Load) eachKey(ctx context.Context, op Op, first, total uint64, callers int, progress func(Progress)) (*run, error) {
 	r := l.newRun(Plan{Progress: progress}, total)
+	r.next.Store(first)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	r.runCallers(ctx, func(ctx context.Context, c *caller) {
@@ -168,7 +178,8 @@ func (c *caller) fillKey(ctx context.Context, op Op, i uint64) error {
 			c.lastFilled.Store(int64(time.Since(c.start)))
 			return nil
 		}
-		if kindOf(err) != KindOverloaded || time.Since(c.start)-time.Duration(c.lastFilled.Load()) > fillTimeout {
+		retry := c.opts.RetryFill || kindOf(err) == KindOverloaded
+		if !retry || time.Since(c.start)-time.Duration(c.lastFilled.Load()) > fillTimeout {
 			return err
 		}
 		if !waitUntil(ctx, time.Now().Add(backoff)) {
@@ -177,9 +188,12 @@ func (c *caller) fillKey(ctx context.Context, op Op, i uint64) error {
 	}
 }
 
-// Run runs the plan. If ctx ends first, it returns the results until then. It returns an
-// error only if an event fails.
+// Run runs the plan. If ctx ends first, or no key is left to delete, it returns the results until
+// then. It returns an error only if an event fails, or if earlier runs have deleted all keys.
 func (l *Load) Run(interrupted context.Context, p Plan) (*Result, error) {
+	if l.outOfKeys(l.deleted.Load()) {
+		return nil, fmt.Errorf("all %d keys were deleted before the measured run; use more keys", l.opts.Keys)
+	}
 	r := l.newRun(p, uint64(p.Duration.Seconds()*p.Rate))
 	ctx, cancel := context.WithCancelCause(interrupted)
 	defer cancel(nil)
@@ -204,6 +218,11 @@ func (l *Load) Run(interrupted context.Context, p Plan) (*Result, error) {
 	events.Wait()
 	if interrupted.Err() != nil {
 		return r.result(true), nil
+	}
+	if err == nil && l.outOfKeys(l.deleted.Load()) {
+		result := r.result(true)
+		result.OutOfKeys, result.Interrupted = result.Interrupted, false
+		return result, nil
 	}
 	return r.result(err != nil), err
 }
@@ -265,19 +284,19 @@ func (r *run) progress(last Point, now time.Time) Progress {
 // caller sends one request at a time.
 type caller struct {
 	*run
-	index  int
-	random *rand.Rand
-	keys   *keys.Chooser
+	index    int
+	random   *rand.Rand
+	keys     *keys.Chooser
+	document []byte // the last value, if values are JSON
 }
 
 // closedLoop sends each request when the previous one has ended.
 func (r *run) closedLoop(ctx context.Context, c *caller) {
 	for ctx.Err() == nil {
 		now := time.Now()
-		if !now.Before(r.end) {
+		if !now.Before(r.end) || !c.runNext(ctx, now, now) {
 			return
 		}
-		c.runNext(ctx, now, now)
 	}
 }
 
@@ -297,7 +316,9 @@ func (r *run) openLoop(ctx context.Context, c *caller) {
 			r.next.Add(^uint64(0)) // the request was not sent
 			return
 		}
-		c.runNext(ctx, due, now)
+		if !c.runNext(ctx, due, now) {
+			return
+		}
 	}
 }
 
@@ -315,16 +336,35 @@ func waitUntil(ctx context.Context, t time.Time) bool {
 	}
 }
 
-// runNext runs the next random operation of the workload.
-func (c *caller) runNext(ctx context.Context, due, sent time.Time) {
+// runNext runs the next random operation of the workload. It returns false if no key is left to delete.
+func (c *caller) runNext(ctx context.Context, due, sent time.Time) bool {
+	var i uint64
 	op := c.opts.Workload.pick(c.random)
-	if op == OpInsert {
-		i := c.inserts.begin()
-		_ = c.do(ctx, op, i, due, sent) // errors are counted
-		c.inserts.end(i)
-		return
+	switch op {
+	case OpInsert:
+		i = c.inserts.begin()
+		defer c.inserts.end(i)
+	case OpDelete:
+		if i = c.deleted.Add(1) - 1; c.outOfKeys(i) {
+			return false
+		}
+	default:
+		i = c.keys.Next(c.inserts.count())
 	}
-	_ = c.do(ctx, op, c.keys.Next(c.inserts.count()), due, sent) // errors are counted
+	_ = c.do(ctx, op, i, due, sent) // errors are counted
+	return true
+}
+
+// outOfKeys reports whether no key is left after so many deletes.
+func (l *Load) outOfKeys(deletes uint64) bool { return deletes >= l.opts.Keys }
+
+// value returns a new value. It is valid until the next call.
+func (c *caller) value() []byte {
+	if !c.opts.JSON {
+		return c.values.next(c.random)
+	}
+	c.document = AppendSession(c.document[:0], c.opts.ValueBytes, c.random)
+	return c.document
 }
 
 // do runs an operation on key i and records its result. If the run ends meanwhile, it
@@ -332,18 +372,7 @@ func (c *caller) runNext(ctx context.Context, due, sent time.Time) {
 func (c *caller) do(ctx context.Context, op Op, i uint64, due, sent time.Time) error {
 	opCtx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	key := keyName(i)
-	var err error
-	switch op {
-	case OpGet:
-		err = c.db.Get(opCtx, key)
-	case OpModify:
-		err = c.db.Modify(opCtx, key, c.values.next(c.random))
-	case opDelete:
-		err = c.db.Delete(opCtx, key)
-	default:
-		err = c.db.Put(opCtx, key, c.values.next(c.random))
-	}
+	err := c.send(opCtx, c, op, i)
 	if err != nil && ctx.Err() != nil {
 		return nil
 	}

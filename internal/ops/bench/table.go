@@ -29,6 +29,7 @@ type Report struct {
 	Distribution string  `json:"distribution"`
 	Phase        string  `json:"phase"`
 	Protocol     string  `json:"protocol"`
+	Prefix       string  `json:"-"` // of the keys
 	Keys         uint64  `json:"keys"`
 	ValueBytes   int     `json:"value_bytes"`
 	Concurrency  int     `json:"concurrency"`
@@ -51,11 +52,11 @@ type Report struct {
 }
 
 // DescribeLeft says which keys stay in the cluster and how to delete them. It returns "" for none.
-func DescribeLeft(keys uint64) string {
+func DescribeLeft(prefix string, keys uint64) string {
 	if keys == 0 {
 		return ""
 	}
-	return fmt.Sprintf("The keys %s to %s stay in the cluster. To delete them, repeat the command with --clean --keys %d.", keyName(0), keyName(keys-1), keys)
+	return fmt.Sprintf("The keys %s to %s stay in the cluster. To delete them, repeat the command with --clean --keys %d.", keyName(prefix, 0), keyName(prefix, keys-1), keys)
 }
 
 // AddUsage adds the usage of the nodes.
@@ -84,7 +85,11 @@ func (r *Report) describeWorkload() string {
 	if _, err := ParseWorkload(name); err == nil {
 		name = "workload " + name
 	}
-	return name + fmt.Sprintf(": %s keys, %d of them with %d bytes", r.Distribution, r.Keys, r.ValueBytes)
+	name += fmt.Sprintf(": %s keys, %d of them", r.Distribution, r.Keys)
+	if r.ValueBytes == 0 {
+		return name
+	}
+	return name + fmt.Sprintf(" with %d bytes", r.ValueBytes)
 }
 
 // describeCallers describes how the requests were sent.
@@ -112,7 +117,7 @@ func (r *Report) Table() string {
 	r.latencies(&b)
 	r.usage(&b)
 	if r.KeysLeft > 0 {
-		fmt.Fprintf(&b, "\n%s\n", DescribeLeft(r.KeysLeft))
+		fmt.Fprintf(&b, "\n%s\n", DescribeLeft(r.Prefix, r.KeysLeft))
 	}
 	return b.String()
 }
@@ -125,6 +130,9 @@ const longPause = 100
 func (r *Report) notes(b *strings.Builder) {
 	if r.Interrupted {
 		b.WriteString("The run was interrupted. These are its results until then.\n")
+	}
+	if r.OutOfKeys {
+		b.WriteString("The run ended early, because it had deleted all keys. More keys make it longer.\n")
 	}
 	if r.NotFound > 0 {
 		fmt.Fprintf(b, "%d reads were of missing keys\n", r.NotFound)

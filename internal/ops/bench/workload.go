@@ -14,16 +14,19 @@ type Op int
 
 // The kinds of operations.
 const (
-	OpGet    Op = iota // read a key
-	OpPut              // overwrite a key
-	OpInsert           // write a new key
-	OpModify           // read a key and replace the versions that were read
-	opDelete           // delete a key; only Clean does it
-	ops                // number of kinds
+	OpGet       Op = iota // read a key
+	OpPut                 // overwrite a key
+	OpInsert              // write a new key
+	OpModify              // read a key and replace the versions that were read
+	OpExpire              // extend the TTL of a key
+	OpIncrement           // add to a number
+	OpDelete              // delete a key that exists
+	opClean               // delete a key that may be missing; only Clean does it
+	ops                   // number of kinds
 )
 
 func (o Op) String() string {
-	return [ops]string{"get", "put", "insert", "modify", "delete"}[o]
+	return [ops]string{"get", "put", "insert", "modify", "expire", "increment", "delete", "clean"}[o]
 }
 
 // Workload is a mix of operations. Distribution is the default distribution of its keys.
@@ -64,12 +67,17 @@ func ParseWorkload(name string) (Workload, error) {
 func ParseOp(name string) (Workload, error) {
 	for _, o := range []Op{OpGet, OpPut} {
 		if o.String() == name {
-			w := Workload{Name: name, Distribution: keys.Uniform}
-			w.shares[o] = 1
-			return w, nil
+			return only(name, o), nil
 		}
 	}
 	return Workload{}, fmt.Errorf("op is %q; put and get are allowed", name)
+}
+
+// only returns a workload of one operation on uniformly random keys.
+func only(name string, op Op) Workload {
+	w := Workload{Name: name, Distribution: keys.Uniform}
+	w.shares[op] = 1
+	return w
 }
 
 // pick selects a random operation.

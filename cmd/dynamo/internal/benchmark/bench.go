@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
@@ -37,6 +38,7 @@ const (
 // benchmark has the flags of dynamo bench.
 type benchmark struct {
 	workload, op, distribution string
+	jobName, values            string
 	phase, protocol, rate      string
 	progress, plot             string
 	duration, warmup           time.Duration
@@ -48,6 +50,7 @@ type benchmark struct {
 
 	// These fields are computed from the flags, and some flags set the load.
 	load      bench.Options
+	job       *bench.Job       // nil without --job
 	rateFixed float64          // operations a second; 0 for a closed loop or a share
 	rateShare float64          // share of the peak; 0 for none
 	secure    nodehttp.Options // TLS and user
@@ -71,7 +74,8 @@ func newBench() *cobra.Command {
 		Long: `Write keys, run a workload on them and measure it. --addr names nodes of the
 cluster. With --self the command starts a cluster of its own, with processes on
 this machine, and removes it afterwards. In another cluster it overwrites the
-keys user000000000000 and following. They stay there, unless you use --clean.
+keys user000000000000 and following, or with --job keys that begin with bench:.
+They stay there, unless you use --clean.
 
 Without --rate each caller sends its next request when it has an answer (closed
 loop). This measures the highest throughput. With --rate requests are due at
@@ -83,6 +87,18 @@ The workloads are those of YCSB: a (half reads, half updates), b (5 % updates),
 c (reads), d (reads of the newest keys, 5 % inserts), f (half reads, half
 read-modify-writes). Puts overwrite the stored value.
 
+--job runs the work of an application instead, with the protocol of Redis and
+JSON values. Each job has its own defaults for --keys and --value-size.
+  set         SET of 10,000 keys with 100 bytes
+  get         GET of one of 100,000 sessions with 1 KiB
+  login       SET with EX of a new session
+  visit       EXPIRE of a session
+  save        SET with EX of an existing session
+  logout      DEL of a session; the run ends early if none is left
+  counter     INCR of one key
+  cart        HINCRBY in 3,000 hashes with 1 to 20 fields
+  rate-limit  INCR of 8,000 keys, and EXPIRE after the first in each window
+
 The report has the CPU time and the memory of each node, from its metrics. If a
 node does not provide them, the report says so.
 
@@ -91,6 +107,7 @@ names and places, and passes them to each node. Example: --engine memory. The
 faults --kill-at, --restart-at, --stop-at and --cont-at affect one of these
 nodes.`,
 		Example: `  dynamo bench --self
+  dynamo bench --self --job login
   dynamo bench --self --engine memory --op get --value-size 100 --json
   dynamo bench --addr 10.0.0.1:7171,10.0.0.2:7171 --workload b --rate 5000
   dynamo bench --self --rate 70% --duration 60s \
@@ -113,11 +130,13 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	remote.NoProfileWith(cmd, "self")
 	f.StringVar(&b.workload, "workload", "a", "YCSB workload: a, b, c, d or f")
 	f.StringVar(&b.op, "op", "", "run one operation instead of a workload: put or get")
-	f.StringVar(&b.distribution, "distribution", "", "distribution of the keys: uniform, zipfian or latest (default: that of the workload; uniform with --op)")
+	f.StringVar(&b.jobName, "job", "", "run a job of the list above instead of a workload")
+	f.StringVar(&b.distribution, "distribution", "", "distribution of the keys: uniform, zipfian or latest (default: that of the workload; uniform with --op and --job)")
 	f.StringVar(&b.phase, "phase", phaseAll, "load writes the keys, run runs the workload, all does both")
 	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")
 	f.Uint64Var(&b.load.Keys, "keys", 10_000, "number of keys")
 	f.IntVar(&b.load.ValueBytes, "value-size", 1024, "size of each value, in bytes")
+	f.StringVar(&b.values, "values", "", "content of the values: random or json (default: random; json with --job)")
 	f.IntVar(&b.load.Callers, "concurrency", 64, "number of concurrent callers")
 	f.DurationVar(&b.duration, "duration", 10*time.Second, "duration of the measured run")
 	f.DurationVar(&b.warmup, "warmup", 0, "duration of an unmeasured run before that")
@@ -154,6 +173,7 @@ func (b *benchmark) check(cmd *cobra.Command) error {
 		cli.Require(!b.self.on || b.phase != phaseRun, "phase is run, but the new nodes of --self have no keys; use all"),
 		b.checkAddrs(), b.checkRate(), b.checkLoad(),
 		cli.Require(b.protocol == protocolGRPC || b.protocol == protocolHTTP, "protocol is %q; it must be grpc or http", b.protocol),
+		b.checkJob(f), b.checkValues(),
 		b.checkPlot(), b.checkSecurity(f), b.self.check(f), b.faults.check(f, b),
 	))
 }
@@ -216,6 +236,44 @@ func (b *benchmark) checkLoad() error {
 	return err
 }
 
+// checkJob parses the job, which replaces the workload and the defaults of other flags.
+func (b *benchmark) checkJob(f *pflag.FlagSet) error {
+	if !f.Changed("job") {
+		return nil
+	}
+	for _, other := range []string{"workload", "op", "protocol"} {
+		if f.Changed(other) {
+			return fmt.Errorf("--job and --%s exclude each other; a job sends its own commands with the protocol of Redis", other)
+		}
+	}
+	job, err := bench.ParseJob(b.jobName)
+	if err != nil {
+		return err
+	}
+	usual := job.Options()
+	b.job, b.protocol = &job, protocolRedis
+	b.load.Workload, b.load.Prefix, b.load.JSON = usual.Workload, usual.Prefix, usual.JSON
+	if b.distribution == "" {
+		b.load.Distribution = usual.Distribution
+	}
+	if !f.Changed("keys") {
+		b.load.Keys = usual.Keys
+	}
+	if !f.Changed("value-size") {
+		b.load.ValueBytes = usual.ValueBytes
+	}
+	return cli.Require(job.ValueBytes > 0 || b.load.ValueBytes == 0, "the job %s writes no values; leave out --value-size", job.Name)
+}
+
+// checkValues parses the content of the values.
+func (b *benchmark) checkValues() error {
+	if b.values == "" {
+		return nil
+	}
+	b.load.JSON = b.values == "json"
+	return cli.Require(b.load.JSON || b.values == "random", "values is %q; it must be random or json", b.values)
+}
+
 // run runs the benchmark. With --self it first starts a cluster.
 func (b *benchmark) run(cmd *cobra.Command) (err error) {
 	if err := b.check(cmd); err != nil {
@@ -232,7 +290,7 @@ func (b *benchmark) run(cmd *cobra.Command) (err error) {
 		}
 		b.addrs = b.self.cluster.Addrs()
 	}
-	db, err := b.connect(ctx)
+	load, disconnect, err := b.connect(ctx)
 	if err != nil && !b.self.on && ctx.Err() == nil {
 		return &cli.Error{
 			Code: cli.ExitUnreachable, Err: err,
@@ -242,8 +300,8 @@ func (b *benchmark) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return interruptedOr(ctx, cli.ExitUnreachable, err)
 	}
-	defer db.Close()
-	return b.runOn(cmd, bench.New(db, b.load))
+	defer disconnect()
+	return b.runOn(cmd, load)
 }
 
 // runOn measures a load, deletes its keys if the flags say so, and prints the report. Without a
@@ -256,7 +314,7 @@ func (b *benchmark) runOn(cmd *cobra.Command, load *bench.Load) error {
 	}
 	left, cleanErr := b.cleanUp(cmd, load)
 	if err != nil {
-		return &cli.Error{Code: cli.ExitNotDone, Err: errors.Join(err, cleanErr), Hint: bench.DescribeLeft(left)}
+		return &cli.Error{Code: cli.ExitNotDone, Err: errors.Join(err, cleanErr), Hint: bench.DescribeLeft(b.load.Prefix, left)}
 	}
 	report.KeysLeft = left
 	return errors.Join(b.print(cmd, report), cleanErr)
@@ -292,7 +350,7 @@ func interruptedOr(ctx context.Context, code int, err error) error {
 func (b *benchmark) measure(ctx context.Context, cmd *cobra.Command, load *bench.Load) (*bench.Report, error) {
 	report := &bench.Report{
 		Workload: b.load.Workload.Name, Distribution: string(b.load.Distribution), Phase: b.phase,
-		Protocol: b.protocol, Keys: b.load.Keys, ValueBytes: b.load.ValueBytes, Concurrency: b.load.Callers, Seed: b.load.Seed,
+		Protocol: b.protocol, Prefix: b.load.Prefix, Keys: b.load.Keys, ValueBytes: b.load.ValueBytes, Concurrency: b.load.Callers, Seed: b.load.Seed,
 	}
 	show := cli.FlaggedProgress(cmd.ErrOrStderr(), b.progress)
 	defer show.End()

@@ -3,6 +3,7 @@ package benchmark
 import (
 	"context"
 	"errors"
+	"net"
 
 	"github.com/spf13/pflag"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/httpkv"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 )
 
 // The values of --protocol.
@@ -17,6 +19,9 @@ const (
 	protocolGRPC = "grpc"
 	protocolHTTP = "http"
 )
+
+// protocolRedis is the protocol of --job.
+const protocolRedis = "redis"
 
 // checkSecurity reads the TLS files and the credentials. They apply only to a running cluster.
 func (b *benchmark) checkSecurity(f *pflag.FlagSet) (err error) {
@@ -35,24 +40,43 @@ func (b *benchmark) checkSecurity(f *pflag.FlagSet) (err error) {
 	return err
 }
 
-// database is the cluster under test.
-type database interface {
-	bench.DB
-	Close()
-}
-
-// connect returns the cluster when it has answered a request.
-func (b *benchmark) connect(ctx context.Context) (database, error) {
+// connect returns a load on the cluster when that has answered a request, and the function that closes its connections.
+func (b *benchmark) connect(ctx context.Context) (load *bench.Load, disconnect func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, b.load.Timeout)
 	defer cancel()
-	if b.protocol == protocolHTTP {
+	switch b.protocol {
+	case protocolRedis:
+		db := resp.New(b.addrs, b.load.Callers, b.dial, b.secure.User)
+		if _, err := db.Command(ctx, "PING"); err != nil {
+			db.Close()
+			return nil, nil, err
+		}
+		return bench.NewJob(db, *b.job, b.load), db.Close, nil
+	case protocolHTTP:
 		db := httpkv.New(b.addrs, b.load.Callers, b.load.Timeout, b.secure.User)
 		if err := db.Get(ctx, "user"); err != nil && !errors.Is(err, bench.ErrNotFound) {
 			db.Close()
-			return nil, err
+			return nil, nil, err
 		}
-		return db, nil
+		return bench.New(db, b.load), db.Close, nil
 	}
+	c, err := b.connectClient(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return bench.New(clientDB{c}, b.load), c.Close, nil
+}
+
+// dial opens a connection to a node, with TLS if the flags say so.
+func (b *benchmark) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if b.secure.TLS != nil {
+		return b.secure.TLS.Dial(ctx, addr)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
+
+// connectClient returns a Go client of the cluster.
+func (b *benchmark) connectClient(ctx context.Context) (*client.Client, error) {
 	config := client.DefaultConfig()
 	config.Timeout = b.load.Timeout
 	if b.secure.TLS != nil {
@@ -64,10 +88,7 @@ func (b *benchmark) connect(ctx context.Context) (database, error) {
 	if e, ok := errors.AsType[*client.Error](err); ok {
 		return nil, errors.New(e.Detail)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return clientDB{c}, nil
+	return c, err
 }
 
 // clientDB accesses the cluster with the Go client.

@@ -20,12 +20,8 @@ const maxAnswer = 64 << 20
 // contextHeader is the header for the context of a read, which the next write returns.
 const contextHeader = "Dynamo-Context"
 
-// The kinds of failures without an error code of a node.
-const (
-	kindUnreachable = "unreachable" // no node accepts a connection
-	kindConnection  = "connection"  // the connection was lost during a request
-	kindProtocol    = "protocol"    // the answer is not from a node
-)
+// kindProtocol is the kind of failure of an answer that is not from a node.
+const kindProtocol = "protocol"
 
 // DB is a cluster. It sends requests to its nodes in turn. If a connection is refused or
 // lost, it sends the request to the next node. This is safe for reads and overwrites. If a
@@ -97,12 +93,12 @@ func (d *DB) do(ctx context.Context, method, key, query, seen string, body []byt
 
 // noAnswer returns the failure of a request without an answer.
 func noAnswer(ctx context.Context, err error) error {
-	kind := kindConnection
+	kind := bench.KindConnection
 	switch e, ok := errors.AsType[net.Error](err); {
 	case ctx.Err() != nil || ok && e.Timeout():
 		kind = bench.KindTimeout
 	case nodehttp.DialError(err) != nil:
-		kind = kindUnreachable
+		kind = bench.KindUnreachable
 	}
 	return &bench.Failure{Kind: kind, Err: err}
 }
@@ -111,7 +107,7 @@ func noAnswer(ctx context.Context, err error) error {
 func read(resp *http.Response) (seen string, err error) {
 	a, err := nodehttp.Read(resp, maxAnswer)
 	if err != nil {
-		return "", &bench.Failure{Kind: kindConnection, Err: err}
+		return "", &bench.Failure{Kind: bench.KindConnection, Err: err}
 	}
 	seen = a.Header.Get(contextHeader)
 	if a.Status < http.StatusBadRequest {

@@ -171,10 +171,10 @@ func TestNextNode(t *testing.T) {
 	if good.count() != 3 || breaks.count() == 0 {
 		t.Errorf("%d requests at the good node, %d at the one that closes connections", good.count(), breaks.count())
 	}
-	if err := open(t, goneAddr).Get(t.Context(), "k"); kindOf(t, err) != kindUnreachable {
+	if err := open(t, goneAddr).Get(t.Context(), "k"); kindOf(t, err) != bench.KindUnreachable {
 		t.Errorf("no node: %v", err)
 	}
-	if err := open(t, breaks.addr()).Get(t.Context(), "k"); kindOf(t, err) != kindConnection {
+	if err := open(t, breaks.addr()).Get(t.Context(), "k"); kindOf(t, err) != bench.KindConnection {
 		t.Errorf("a broken connection: %v", err)
 	}
 }
