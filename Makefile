@@ -256,12 +256,12 @@ bench: ## run benchmarks: make bench BENCH=Put; BENCHTIME=1x only checks that th
 	@$(GO) test -tags long -run '^$$' -bench '$(BENCH)' -benchtime '$(BENCHTIME)' -benchmem -timeout 1h ./...
 
 .PHONY: peers
-peers: build ## compare the store with others, in 15 minutes: make peers PEERS='-stores redis,dynamo-memory -rounds 1'
+peers: build ## compare the store with others, in 15 minutes; sessions, rate limits, carts and refills beside release 0.4 and Redis: make peers PEERS=-jobs
 	@cd bench/peers && $(GO) build -o ../../bin/peer-bench .
 	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
 
 .PHONY: volume
-volume: ## measure nodes with 1 GB and 10 GB each, beside Cassandra and cp, in 90 minutes: make volume VOLUME=100000 for 0.1 GB
+volume: ## measure nodes with 1 GB and 10 GB of JSON sessions each, beside Cassandra and cp, in 100 minutes: make volume VOLUME=100000 for 0.1 GB
 	@$(MAKE) --no-print-directory peers PEERS='-volume $(VOLUME) -warm 20 -seconds 20 $(PEERS)'
 
 .PHONY: cover

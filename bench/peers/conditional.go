@@ -196,13 +196,12 @@ func (l load) measureCosts(name string, s conditionalStore, all *conditionalResu
 			l.keys = 1
 		}
 		callers := keyOwners(s, fmt.Sprint("cost-", i), c.callers, c.oneKey)
-		l.run(callers, c.op, l.warm)
-		f, err := l.timed(s, callers, c.op)
+		f, err := l.measurePhase(s, callers, len(callers), c.op)
 		if err != nil {
 			return err
 		}
 		f.Store = name
-		fmt.Fprintf(os.Stderr, "%s %s, %d callers: %.0f/s, p50 %.2f ms, errors %d %s\n", name, f.Op, f.Callers, f.Rate, f.P50, f.Errors, f.Error)
+		fmt.Fprintf(os.Stderr, "%s %s, %d callers: %.0f/s, p50 %.2f ms, errors %d\n", name, f.Op, f.Callers, f.Rate, f.P50, f.Errors)
 		all.costs.add(f, 100)
 	}
 	return nil

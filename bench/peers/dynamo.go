@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
@@ -18,8 +21,9 @@ import (
 // client. The environment variable DYNAMO names the program.
 type dynamo struct {
 	processes
+	program     string // empty: that of DYNAMO
 	engine      string
-	flags       []string // further ones of serve
+	flags       []string // further ones of serve; {n} stands for the number of the node
 	datacentres []string // of each node; nil: all have the default
 	memory      string   // GOMEMLIMIT of the nodes; empty: that of this process
 	dir         string   // parent of their data directories
@@ -28,16 +32,19 @@ type dynamo struct {
 }
 
 func (d *dynamo) installed() error {
-	if os.Getenv("DYNAMO") == "" {
+	if d.program == "" && os.Getenv("DYNAMO") == "" {
 		return errors.New("DYNAMO is not set; it must name the dynamo program")
 	}
 	return nil
 }
 
 func (d *dynamo) start(dir string, _ int) (err error) {
-	d.cluster = procs.NewCluster(os.Getenv("DYNAMO"), dir, 3, append([]string{"--engine", d.engine}, d.flags...)...)
+	d.cluster = procs.NewCluster(cmp.Or(d.program, os.Getenv("DYNAMO")), dir, 3, "--engine", d.engine)
 	d.dir = dir
 	for i, n := range d.cluster {
+		for _, flag := range d.flags {
+			n.Args = append(n.Args, strings.ReplaceAll(flag, "{n}", strconv.Itoa(i+1)))
+		}
 		if n.Spawn = d.limitMemory; d.datacentres != nil {
 			n.Args = append(n.Args, "--datacentre", d.datacentres[i])
 		}
@@ -102,6 +109,10 @@ func (d *dynamo) startWithRelays(config *client.Config) error {
 		}
 	}
 	return nil
+}
+
+func (d *dynamo) commands(connections int) redisCommands {
+	return redisCommands{client: newRedisClient(d.cluster.Addrs(), 0, connections)}
 }
 
 func (d *dynamo) caller(int) caller { return d }

@@ -1,16 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
 
 // figures are the results of one phase: one operation with one number of callers.
@@ -21,9 +22,7 @@ type figures struct {
 	Callers int       `json:"callers"`
 	Ops     int       `json:"ops"`
 	Errors  int       `json:"errors"`
-	Error   string    `json:"error,omitempty"`
 	Rate    float64   `json:"ops_s"`
-	Thirds  []float64 `json:"ops_s_thirds"` // the rate in each third of the phase
 	Mean    float64   `json:"mean_ms"`
 	P50     float64   `json:"p50_ms"`
 	P99     float64   `json:"p99_ms"`
@@ -41,6 +40,7 @@ type figures struct {
 type load struct {
 	dir     string // parent of the data directories
 	size    int
+	json    bool // values are JSON documents, and not random bytes
 	callers []int
 	ops     []string // empty: all operations of the store
 	keys    int
@@ -50,12 +50,16 @@ type load struct {
 }
 
 const (
-	maxWriters  = 512       // callers that write all keys before the first phase
-	maxWriting  = 16 << 20  // bytes that they send at once; more would time out on a slow disk
-	keysPerLine = 1_000_000 // of the progress of these writes
+	maxWriters = 512 // callers that write all keys before the first phase
+	opTimeout  = 10 * time.Second
 )
 
-func keyOf(i int) string { return fmt.Sprintf("key-%08d", i) }
+func keyOf(i int) string { return bench.KeyName(uint64(i)) }
+
+// numberOf returns the number of a key of keyOf.
+func numberOf(key string) (int, error) {
+	return strconv.Atoi(strings.TrimPrefix(key, bench.DefaultPrefix))
+}
 
 // withServers starts the servers of a store for a number of callers, calls use, and removes the servers and their data.
 func (l load) withServers(name string, s store, callers int, use func() error) error {
@@ -123,43 +127,51 @@ func (l load) measurePhase(s store, callers []caller, n int, op string) (figures
 	case opBesideIdle:
 		return l.measureBesideIdle(s, callers[:n])
 	}
-	l.run(callers[:n], op, l.warm)
-	return l.timed(s, callers[:n], op)
+	f, err := l.timed(s, l.loadOf(callers[:n], op, 0))
+	f.Op, f.Size, f.Callers = op, l.size, n
+	return f, err
 }
 
-// value returns a random value.
-func value(size int, rng *rand.Rand) []byte {
-	b := make([]byte, size)
-	for i := range b {
-		b[i] = byte(rng.Uint32())
-	}
-	return b
+// complete returns the options with the keys of l, and with what all loads of this program share.
+func (l load) complete(o bench.Options, callers int) bench.Options {
+	o.Keys, o.Callers, o.Timeout, o.Seed, o.RetryFill = uint64(l.keys), callers, opTimeout, rand.Uint64(), true
+	return o
 }
 
-// fill writes all keys. If callers fail, it returns the error of one.
+// loadOf returns a load in which each caller does an operation on random keys. stored keys exist before its fill.
+func (l load) loadOf(callers []caller, op string, stored int) *bench.Load {
+	reads := op == "get" || op == "sget"
+	o := bench.Options{Stored: uint64(stored), ValueBytes: l.size, JSON: l.json && !reads}
+	return bench.NewFunc(func(ctx context.Context, i int, key string, value []byte) error {
+		n, err := callers[i].do(ctx, op, key, value)
+		if err == nil && reads && n != l.size {
+			return fmt.Errorf("read %d bytes of %d", n, l.size)
+		}
+		return err
+	}, l.complete(o, len(callers)))
+}
+
+// fill writes all keys.
 func (l load) fill(callers []caller) error { return l.fillFrom(0, callers) }
 
 // fillFrom is fill without the keys before first.
 func (l load) fillFrom(first int, callers []caller) error {
-	callers = callers[:min(len(callers), maxWriters, max(maxWriting/l.size, 1))]
-	errs := make([]error, len(callers))
-	var all sync.WaitGroup
-	for i, c := range callers {
-		all.Go(func() {
-			v := value(l.size, rand.New(rand.NewPCG(1, uint64(i))))
-			for k := first + i; k < l.keys && errs[i] == nil; k += len(callers) {
-				if k > 0 && k%keysPerLine == 0 {
-					fmt.Fprintf(os.Stderr, "%d of %d keys are written\n", k, l.keys)
-				}
-				errs[i] = retry(10*time.Second, func(ctx context.Context) error {
-					_, err := c.do(ctx, "put", keyOf(k), v)
-					return err
-				})
-			}
-		})
+	_, err := l.loadOf(callers, "put", first).Fill(context.Background(), showFill)
+	return err
+}
+
+// showFill prints the progress of a fill every ten seconds.
+func showFill(p bench.Progress) {
+	if int(p.Elapsed.Seconds())%10 == 9 {
+		fmt.Fprintf(os.Stderr, "%d of %d keys are written\n", p.Done, p.Total)
 	}
-	all.Wait()
-	return cmp.Or(errs...)
+}
+
+// showErrors prints an error of each kind that a run had.
+func showErrors(r *bench.Result) {
+	for _, kind := range r.Kinds() {
+		fmt.Fprintf(os.Stderr, "%d errors, such as: %s\n", r.ErrorsByKind[kind], r.Examples[kind])
+	}
 }
 
 // settle waits until the servers have finished the background work after the first writes, so
@@ -185,113 +197,40 @@ func settle(s store) error {
 	return nil
 }
 
-// done describes a successful operation: its end, since the start of the phase, and its duration.
-type done struct{ at, took time.Duration }
-
-type result struct {
-	done   []done
-	errors int
-	err    error
-	took   time.Duration
-}
-
-// run lets each caller do one operation after another until length has passed. With a rate, the time of an operation counts
-// from when it was due.
-func (l load) run(callers []caller, op string, length time.Duration) result {
-	results := make([]result, len(callers))
-	start := time.Now()
-	ctx, cancel := context.WithDeadline(context.Background(), start.Add(length+10*time.Second))
-	defer cancel()
-	var all sync.WaitGroup
-	var turns atomic.Int64
-	for i, c := range callers {
-		all.Go(func() {
-			rng := rand.New(rand.NewPCG(uint64(start.UnixNano()), uint64(i)))
-			v := value(l.size, rng)
-			for r := &results[i]; ; {
-				begun := time.Now()
-				if l.rate > 0 {
-					begun = start.Add(time.Duration(float64(turns.Add(1)) / l.rate * float64(time.Second)))
-					<-time.After(time.Until(begun))
-				}
-				if begun.Sub(start) >= length {
-					return
-				}
-				n, err := c.do(ctx, op, keyOf(rng.IntN(l.keys)), v)
-				took := time.Since(begun)
-				if err == nil && (op == "get" || op == "sget") && n != l.size {
-					err = fmt.Errorf("read %d bytes of %d", n, l.size)
-				}
-				if err != nil {
-					r.errors, r.err = r.errors+1, err
-					continue
-				}
-				r.done = append(r.done, done{begun.Sub(start) + took, took})
-			}
-		})
+// timed runs a load for the warm-up and for a phase. It measures the CPU time of the processes and of the machine in the phase.
+func (l load) timed(s store, run *bench.Load) (f figures, err error) {
+	if l.warm > 0 {
+		if _, err := run.Run(context.Background(), bench.Plan{Duration: l.warm, Rate: l.rate}); err != nil {
+			return f, err
+		}
 	}
-	all.Wait()
-	whole := result{took: time.Since(start)}
-	for _, r := range results {
-		whole.done = append(whole.done, r.done...)
-		whole.errors += r.errors
-		whole.err = cmp.Or(whole.err, r.err)
-	}
-	return whole
-}
-
-// timed runs a phase and measures the CPU time of the processes and of the machine.
-func (l load) timed(s store, callers []caller, op string) (figures, error) {
-	f := figures{Op: op, Size: l.size, Callers: len(callers)}
+	began := time.Now()
 	before, err := readUsage(s.pids())
 	if err != nil {
 		return f, err
 	}
-	r := l.run(callers, op, l.phase)
+	r, err := run.Run(context.Background(), bench.Plan{Duration: l.phase, Rate: l.rate})
+	if err != nil {
+		return f, err
+	}
 	after, err := readUsage(s.pids())
 	if err != nil {
 		return f, err
 	}
+	showErrors(r)
+	f = figures{
+		Ops: int(r.Operations), Errors: int(r.Errors), Rate: round(r.Rate),
+		Mean: r.Latency.Mean, P50: r.Latency.P50, P99: r.Latency.P99, P999: r.Latency.P999, Max: r.Latency.Max,
+	}
 	for _, pid := range s.pids() {
 		f.Memory = append(f.Memory, round(memoryMiB(pid)))
 	}
-	servers, client, each := after.servers-before.servers, after.client-before.client, 1e6/float64(max(len(r.done), 1))
+	servers, client, each := after.servers-before.servers, after.client-before.client, 1e6/float64(max(f.Ops, 1))
 	f.Servers, f.Client = round(servers*each), round(client*each)
 	f.IRQ = round((after.interrupts - before.interrupts) * each)
 	others := max(after.processes-before.processes-servers-client, 0) + after.stolen - before.stolen
-	f.Others = round(100 * others / r.took.Seconds() / float64(runtime.NumCPU()))
-	f.fill(r)
+	f.Others = min(100, round(100*others/time.Since(began).Seconds()/float64(runtime.NumCPU()))) // ticks are not exact
 	return f, nil
-}
-
-// fill sets the rates and times that the callers measured.
-func (f *figures) fill(r result) {
-	f.Ops, f.Errors = len(r.done), r.errors
-	if r.err != nil {
-		f.Error = r.err.Error()
-	}
-	f.Rate = round(float64(f.Ops) / r.took.Seconds())
-	f.Thirds = make([]float64, 3)
-	times := make([]time.Duration, len(r.done))
-	for i, d := range r.done {
-		times[i] = d.took
-		f.Mean += d.took.Seconds() * 1e3 / float64(len(r.done))
-		f.Thirds[min(int(3*d.at/r.took), 2)]++
-	}
-	for i := range f.Thirds {
-		f.Thirds[i] = round(f.Thirds[i] * 3 / r.took.Seconds())
-	}
-	at := func(part float64) float64 { return float64(percentile(times, part).Microseconds()) / 1e3 }
-	f.P50, f.P99, f.P999, f.Max = at(.5), at(.99), at(.999), at(1)
-}
-
-// percentile sorts times, and returns the one that a part of them does not exceed.
-func percentile(times []time.Duration, part float64) time.Duration {
-	if len(times) == 0 {
-		return 0
-	}
-	slices.Sort(times)
-	return times[int(float64(len(times)-1)*part)].Round(time.Microsecond)
 }
 
 func round(f float64) float64 { return float64(int(f*10+.5)) / 10 }

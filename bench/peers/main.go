@@ -3,6 +3,7 @@
 //
 //	peer-bench -out results.jsonl
 //	peer-bench -stores redis -callers 16 -rounds 1
+//	peer-bench -jobs
 //	peer-bench -goals
 //	peer-bench -conditional
 //	peer-bench -renewals
@@ -34,6 +35,8 @@ const (
 
 type command struct {
 	load
+	jobFlags
+	jobs           bool
 	stores         string
 	rounds         int
 	out            string
@@ -75,6 +78,12 @@ func main() {
 	flag.BoolVar(&c.disk, "disk", false, "only measure small writes with fdatasync")
 	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server fails (default stores: "+conditionalStores+")")
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
+	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside earlier releases and Redis; README.md has its stores and defaults")
+	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: all)")
+	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
+	flag.StringVar(&c.program04, "program-0.4", "", "with -jobs: the program of release 0.4 (default: build it from the history)")
+	flag.StringVar(&c.program03, "program-0.3", "", "with -jobs: the program of release 0.3 (default: build it from the history)")
+	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
@@ -124,6 +133,12 @@ func (c *command) run() error {
 	}
 	c.phase = time.Duration(c.seconds * float64(time.Second))
 	c.load.warm = time.Duration(c.warm * float64(time.Second))
+	if c.jobs {
+		return c.measureJobs()
+	}
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.4", "program-0.3", "beside-rate"); err != nil {
+		return err
+	}
 	if c.conditional || c.onlyRenewals {
 		return c.measureConditional()
 	}
@@ -215,11 +230,26 @@ func (c *command) measureAll(record func(round int, f figures)) error {
 }
 
 func (c *command) print(all rounds) error {
+	if len(all) == 0 && c.jobs {
+		return errors.New("no job was measured; see -stores, -op and -quiet")
+	}
 	if len(all) == 0 {
 		return fmt.Errorf("other processes used more than %.0f %% of the CPU time in every phase; -quiet raises the limit", c.quiet)
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "Measured on %s.\n\n", machineName())
+	if c.jobs {
+		fmt.Fprintln(&out, all.compareJobs())
+	} else {
+		c.writeComparisons(&out, all)
+	}
+	all.writeMedians(&out)
+	_, err := os.Stdout.WriteString(out.String())
+	return err
+}
+
+// writeComparisons prints a table for each size of values.
+func (c *command) writeComparisons(out *strings.Builder, all rounds) {
 	sizes := map[int]bool{}
 	for p := range all {
 		sizes[p.size] = true
@@ -229,11 +259,8 @@ func (c *command) print(all rounds) error {
 		if c.goals {
 			table = all.compareWithGoals(size)
 		}
-		fmt.Fprintf(&out, "Values of %d bytes:\n\n%s\n", size, table)
+		fmt.Fprintf(out, "Values of %d bytes:\n\n%s\n", size, table)
 	}
-	all.writeMedians(&out)
-	_, err := os.Stdout.WriteString(out.String())
-	return err
 }
 
 // isGiven reports whether the command line has a flag.

@@ -54,7 +54,7 @@ func (l load) measurePauses(name string, s conditionalStore, all *conditionalRes
 func (l load) killUnderLoad(callers []caller, kill func()) (p pauses) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	start, v := time.Now(), value(l.size, rand.New(rand.NewPCG(1, 1)))
+	start, v := time.Now(), l.newValue(rand.New(rand.NewPCG(1, 1)))
 	successes, failures := make([][]time.Duration, len(callers)), make([]int, len(callers))
 	var running sync.WaitGroup
 	for i, c := range callers {

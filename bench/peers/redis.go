@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -72,12 +74,54 @@ func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int,
 
 // redisClient returns a client for a database of a server, which stop closes.
 func (p *processes) redisClient(addr string, database, callers int) *redis.Client {
-	c := redis.NewClient(&redis.Options{
-		Addr: addr, DB: database, PoolSize: callers, DisableIdentity: true, ReadTimeout: 5 * time.Second,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-	})
+	c := newRedisClient([]string{addr}, database, callers)
 	p.closeLater(c)
 	return c
+}
+
+// newRedisClient returns a client that spreads its connections over some servers. It repeats no command, so that each failure
+// is counted.
+func newRedisClient(addrs []string, database, connections int) *redis.Client {
+	var dialed atomic.Uint64
+	return redis.NewClient(&redis.Options{
+		Addr: addrs[0], DB: database, PoolSize: connections, MaxRetries: -1, DisableIdentity: true, ReadTimeout: 5 * time.Second,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		Dialer: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, addrs[dialed.Add(1)%uint64(len(addrs))])
+		},
+	})
+}
+
+// redisCommands implements bench.Redis.
+type redisCommands struct {
+	client *redis.Client
+	wait   []any // the command that follows each write in the same round trip; nil for none
+}
+
+func (c redisCommands) close() { _ = c.client.Close() }
+
+// Command implements bench.Redis.
+func (c redisCommands) Command(ctx context.Context, args ...any) (any, error) {
+	if c.wait == nil || args[0] == "GET" {
+		reply, err := c.client.Do(ctx, args...).Result()
+		if errors.Is(err, redis.Nil) {
+			return nil, nil
+		}
+		return reply, err
+	}
+	both := c.client.Pipeline()
+	written, waited := both.Do(ctx, args...), both.Do(ctx, c.wait...)
+	if _, err := both.Exec(ctx); err != nil {
+		return nil, err
+	}
+	counts, ok := waited.Val().([]any) // of WAITAOF: the primary, and the replicas
+	if !ok {
+		counts = []any{waited.Val()}
+	}
+	if slices.Contains(counts, any(int64(0))) {
+		return nil, fmt.Errorf("too few servers have acknowledged the write: %s returned %v", c.wait[0], counts)
+	}
+	return written.Val(), nil
 }
 
 func (s *redisStore) installed() error {
@@ -134,22 +178,18 @@ func (s *redisStore) do(ctx context.Context, op, key string, value []byte) (int,
 	if op == "get" {
 		return redisCaller{s.client}.do(ctx, op, key, value)
 	}
-	both := s.client.Pipeline()
-	both.Set(ctx, key, value, 0)
-	wait := []any{"wait", 1, 2000}
+	_, err := redisCommands{s.client, s.wait()}.Command(ctx, "SET", key, value)
+	return 0, err
+}
+
+func (s *redisStore) commands(connections int) redisCommands {
+	return redisCommands{newRedisClient([]string{s.firstAddr()}, 0, connections), s.wait()}
+}
+
+// wait returns the command that waits until a write has two copies.
+func (s *redisStore) wait() []any {
 	if s.onDisks {
-		wait = []any{"waitaof", 1, 1, 2000}
+		return []any{"waitaof", 1, 1, 2000}
 	}
-	waited := both.Do(ctx, wait...)
-	if _, err := both.Exec(ctx); err != nil {
-		return 0, err
-	}
-	counts, ok := waited.Val().([]any) // of WAITAOF: the primary, and the replicas
-	if !ok {
-		counts = []any{waited.Val()}
-	}
-	if slices.Contains(counts, any(int64(0))) {
-		return 0, fmt.Errorf("too few servers have acknowledged the write: %s returned %v", wait[0], counts)
-	}
-	return 0, nil
+	return []any{"wait", 1, 2000}
 }

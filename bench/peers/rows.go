@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
 
 const (
@@ -96,7 +97,7 @@ func (c rowCaller) do(ctx context.Context, op, key string, value []byte) (int, e
 type rowFiller struct{ rowCaller }
 
 func (c rowFiller) do(ctx context.Context, _, key string, value []byte) (int, error) {
-	row, err := strconv.Atoi(key[len("key-"):])
+	row, err := numberOf(key)
 	return 0, errors.Join(err, c.putRow(ctx, c.collectionOf(row), key, value))
 }
 
@@ -116,7 +117,7 @@ func (c *command) measureRows() error {
 	if err := errors.Join(refuseFlags("-rows", "callers", "keys", "op", "out", "quiet", "rounds", "size", "stores"), new(dynamo).installed()); err != nil {
 		return err
 	}
-	l, r := c.load, &readings{keys: c.rows}
+	l, r := c.load, &readings{name: strconv.Itoa(c.rows)}
 	l.size, l.keys = rowBytes, c.rows/rowsPerKey
 	m := &moves{load: l}
 	var keys, all time.Duration
@@ -149,20 +150,20 @@ func (c *command) measureRows() error {
 		func() error { return l.addRowCosts(r, "", rowCaller{m.dynamo, c.rows}) }, timeRefill(&all))
 	if err == nil {
 		r.add("refill of a row", "at most 2 keys", 0, "%.1f keys", (all-keys).Seconds()/rowsPerKey/keys.Seconds())
-		err = l.addRowsOfCassandra(r)
+		err = l.addRowsOfCassandra(r, c.rows)
 	}
 	return errors.Join(err, r.print())
 }
 
-func (l load) addRowsOfCassandra(r *readings) error {
+func (l load) addRowsOfCassandra(r *readings, count int) error {
 	s := stores()[volumePeer].(rowStore)
-	if err := s.installed(); err != nil || r.keys > volumePuts {
+	if err := s.installed(); err != nil || count > volumePuts {
 		fmt.Fprintf(os.Stderr, "%s is left out: it must be installed, and there must be at most %d rows\n", volumePeer, volumePuts)
 		return nil //nolint:nilerr // the comparison is optional
 	}
 	return l.withServers(volumePeer, s, maxWriters, func() error {
-		c, rows := rowCaller{s, r.keys}, l
-		rows.keys = r.keys
+		c, rows := rowCaller{s, count}, l
+		rows.keys = count
 		if err := errors.Join(l.fill(callersOf(s, maxWriters)), rows.fill(repeated(rowFiller{c}, maxWriters)), settle(s)); err != nil {
 			return err
 		}
@@ -182,19 +183,17 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 		{"overwrite", "put", "at most 1.4"},
 		{"new row", "put", "at most 1.8"},
 	} {
-		beside, written := l, make(chan result)
-		beside.rate = besideRate
-		go func() { written <- beside.run(repeated(c, manyCallers), "overwrite", l.warm+l.phase) }()
+		beside, written := l.loadOf(repeated(c, manyCallers), "overwrite", 0), make(chan *bench.Result)
+		go func() {
+			result, _ := beside.Run(context.Background(), bench.Plan{Duration: l.warm + l.phase, Rate: besideRate}) // it has no events or deletes that could fail
+			written <- result
+		}()
 		f, err := l.measurePhase(c, repeated(c, manyCallers), manyCallers, phase.op)
-		var writes figures
-		writes.fill(<-written)
+		writes := <-written
 		if err != nil {
 			return err
 		}
-		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors; writes beside: p99 %.0f ms, %d errors", f.Servers, f.Rate, f.Errors, writes.P99, writes.Errors)
-		if f.Error != "" {
-			fmt.Fprintf(os.Stderr, "%s%s: %s\n", store, phase.op, f.Error)
-		}
+		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors; writes beside: p99 %.0f ms, %d errors", f.Servers, f.Rate, f.Errors, writes.Latency.P99, writes.Errors)
 		if costs[phase.op] = f.Servers; phase.than != "" {
 			text = fmt.Sprintf("%.2f × %s; %s", f.Servers/costs[phase.than], phase.than, text)
 		}
@@ -206,7 +205,7 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 // print prints the results as a table.
 func (r *readings) print() error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "Measured on %s.\n\n| %d | measured | goal |\n|---|---|---|\n", machineName(), r.keys)
+	fmt.Fprintf(&text, "Measured on %s.\n\n| %s | measured | goal |\n|---|---|---|\n", machineName(), r.name)
 	for _, x := range r.all {
 		fmt.Fprintf(&text, "| %s | %s | %s |\n", x.row, x.text, x.goal)
 	}

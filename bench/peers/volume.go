@@ -32,9 +32,9 @@ type reading struct {
 	cost      float64 // for a byte or an operation, in any unit; it shows what gets slower with more data
 }
 
-// readings are the results for one amount of data.
+// readings are the results for one amount of data, or for one store.
 type readings struct {
-	keys int
+	name string // heading of their column
 	all  []reading
 }
 
@@ -42,7 +42,7 @@ type readings struct {
 func (r *readings) add(row, goal string, cost float64, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.all = append(r.all, reading{row, goal, text, cost})
-	fmt.Fprintf(os.Stderr, "%d: %s: %s\n", r.keys, row, text)
+	fmt.Fprintf(os.Stderr, "%s: %s: %s\n", r.name, row, text)
 }
 
 // find returns the result of a row. It is empty if the run has failed before this row.
@@ -72,16 +72,16 @@ func (c *command) measureVolume() error {
 		if err != nil {
 			break
 		}
-		r := &readings{keys: keys}
-		columns, err = append(columns, r), c.measureAmount(r)
+		r := &readings{name: strconv.FormatFloat(float64(keys)/1e6, 'g', -1, 64) + " GB"}
+		columns, err = append(columns, r), c.measureAmount(r, keys)
 	}
 	_, printErr := fmt.Printf("Measured on %s.\n\n%s\n%s", machineName(), volumeTable(columns), large.compareLarge())
 	return errors.Join(err, printErr)
 }
 
-// measureAmount fills one store after the other with the keys of r.
-func (l load) measureAmount(r *readings) error {
-	l.keys, l.size = r.keys, volumeValue
+// measureAmount fills one store after the other with so many sessions.
+func (l load) measureAmount(r *readings, keys int) error {
+	l.keys, l.size, l.json = keys, volumeValue, true
 	var theirs *requests
 	if s := stores()[volumePeer]; s.installed() != nil {
 		fmt.Fprintf(os.Stderr, "%s is left out: %v\n", volumePeer, s.installed())
@@ -163,7 +163,7 @@ func describeRate(f figures) string {
 	return text
 }
 
-// volumeTable returns a Markdown table with a column for each amount of data. If there are several, a further column
+// volumeTable returns a Markdown table with a column for each readings. If there are several, a further column
 // compares the costs of the last and the first.
 func volumeTable(columns []*readings) string {
 	if len(columns) == 0 {
@@ -172,7 +172,7 @@ func volumeTable(columns []*readings) string {
 	var out strings.Builder
 	head := []string{""}
 	for _, c := range columns {
-		head = append(head, strconv.FormatFloat(float64(c.keys)/1e6, 'g', -1, 64)+" GB")
+		head = append(head, c.name)
 	}
 	if len(columns) > 1 {
 		head = append(head, "cost, last to first")

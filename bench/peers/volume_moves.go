@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
@@ -48,15 +49,27 @@ func (l load) measureMoves(r *readings, fill func(store) error) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	m := &moves{load: l, results: r, backup: filepath.Join(dir, "backup")}
 	filled := func() error { return fill(m.dynamo) }
-	if err := m.withCluster(nil, m.preload, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp); err != nil {
+	if err := m.withCluster(nil, m.preload, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp, m.jobs); err != nil {
 		return err
 	}
 	return m.withCluster([]string{"--partitions", fewPartitions}, m.restore, m.repair)
 }
 
-// withCluster starts an empty cluster with these flags, and takes the steps. Each begins when the nodes are idle.
+// jobs runs all jobs, with the keys of the cluster as their sessions.
+func (m *moves) jobs() error {
+	l := m.load
+	l.ops = jobNames()
+	return l.runJobs(m.dynamo, bench.DefaultPrefix, func(f figures) { m.results.add("job "+f.Op, "", f.Servers, "%s", describeRate(f)) })
+}
+
+// withCluster is withNodes for nodes with these flags.
 func (m *moves) withCluster(flags []string, steps ...func() error) error {
-	m.dynamo = &dynamo{engine: "pebble", flags: flags, memory: volumeMemory}
+	return m.withNodes(&dynamo{engine: "pebble", flags: flags}, steps...)
+}
+
+// withNodes starts an empty cluster with limited memory, and takes the steps. Each begins when the nodes are idle.
+func (m *moves) withNodes(nodes *dynamo, steps ...func() error) error {
+	m.dynamo, nodes.memory = nodes, volumeMemory
 	return m.withServers(volumeStore, m.dynamo, 0, func() error {
 		for _, step := range steps {
 			if err := errors.Join(step(), settle(m.dynamo)); err != nil {

@@ -10,7 +10,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
+
+// keysPerLine is the number of keys between two lines of progress.
+const keysPerLine = 1_000_000
 
 // preload restores the keys that puts will not write. It sends them in the order of a backup.
 func (m *moves) preload() error {
@@ -21,7 +25,19 @@ func (m *moves) preload() error {
 	return m.restoreKeys(keys)
 }
 
-// restoreKeys restores keys with random values.
+// newValue returns a value of the kind and size that the load writes.
+func (l load) newValue(rng *rand.Rand) []byte {
+	if l.json {
+		return bench.AppendSession(nil, l.size, rng)
+	}
+	b := make([]byte, l.size)
+	for i := range b {
+		b[i] = byte(rng.Uint32())
+	}
+	return b
+}
+
+// restoreKeys restores keys with new values.
 func (m *moves) restoreKeys(keys []core.Key) error {
 	if len(keys) == 0 {
 		return nil
@@ -41,7 +57,7 @@ func (m *moves) restoreKeys(keys []core.Key) error {
 			if i > 0 && i%keysPerLine == 0 {
 				fmt.Fprintf(os.Stderr, "%d of %d keys are restored\n", i, len(keys))
 			}
-			if !yield(backup.Record{Key: key, Digest: 1, Values: []backup.Value{{Data: value(m.size, rng), Timestamp: now}}}) {
+			if !yield(backup.Record{Key: key, Digest: 1, Values: []backup.Value{{Data: m.newValue(rng), Timestamp: now}}}) {
 				return
 			}
 		}

@@ -3,8 +3,8 @@ package main
 import "testing"
 
 func TestVolumeTableComparesTheCosts(t *testing.T) {
-	small := &readings{keys: 100_000, all: []reading{{"join", "fast", "10 MB/s", 0.1}, {"leave", "", "20 MB/s", 0.05}}}
-	failed := &readings{keys: 10_000_000, all: []reading{{"join", "fast", "4 MB/s", 0.25}}}
+	small := &readings{name: "0.1 GB", all: []reading{{"join", "fast", "10 MB/s", 0.1}, {"leave", "", "20 MB/s", 0.05}}}
+	failed := &readings{name: "10 GB", all: []reading{{"join", "fast", "4 MB/s", 0.25}}}
 	want := `|  | 0.1 GB | 10 GB | cost, last to first | goal |
 |---|--:|--:|--:|---|
 | join | 10 MB/s | 4 MB/s | 2.50 × | fast |

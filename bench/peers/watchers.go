@@ -130,6 +130,15 @@ func (s *watching) grow(n int) error {
 	return errors.Join(err, errAfter)
 }
 
+// percentile sorts times, and returns the one that a part of them does not exceed.
+func percentile(times []time.Duration, part float64) time.Duration {
+	if len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[int(float64(len(times)-1)*part)].Round(time.Microsecond)
+}
+
 func (s *watching) resets() (n int64) {
 	for _, w := range s.all {
 		n += w.resets.Load()
@@ -155,7 +164,7 @@ func (s *watching) killNode() error {
 
 // do writes the row of killNode for the watcher with the number of a key.
 func (s *watching) do(ctx context.Context, _, key string, value []byte) (int, error) {
-	i, err := strconv.Atoi(key[len("key-"):])
+	i, err := numberOf(key)
 	return 0, errors.Join(err, s.putRow(ctx, s.all[i].collection, "killed", value))
 }
 
@@ -198,7 +207,7 @@ func (c *command) measureWatchers() error {
 	if err := errors.Join(refuseFlags("-watchers", "callers", "keys", "op", "out", "quiet", "rounds", "size", "stores"), new(dynamo).installed()); err != nil {
 		return err
 	}
-	r := &readings{keys: c.watchers}
+	r := &readings{name: strconv.Itoa(c.watchers)}
 	with := func(d *dynamo, measure func(*watching) error) error {
 		return c.withServers(volumeStore, d, 0, func() error {
 			ctx, cancel := context.WithCancel(context.Background())
