@@ -249,12 +249,17 @@ func (l load) jobLoad(db bench.Redis, job bench.Job, callers int) *bench.Load {
 
 // fillJob writes the keys of a job. After sessions, it waits until the servers are idle.
 func (l load) fillJob(s jobStore, job bench.Job) error {
-	db := s.commands(maxWriters)
+	sessions := job.Prefix == bench.SessionPrefix
+	callers := manyCallers // more could overload the nodes, and one refused command repeats a whole cart
+	if sessions {
+		callers = maxWriters
+	}
+	db := s.commands(callers)
 	defer db.close()
-	if _, err := l.jobLoad(db, job, maxWriters).Fill(context.Background(), showFill); err != nil {
+	if _, err := l.jobLoad(db, job, callers).Fill(context.Background(), showFill); err != nil {
 		return fmt.Errorf("write the keys of %s: %w", job.Name, err)
 	}
-	if job.Prefix != bench.SessionPrefix {
+	if !sessions {
 		return nil
 	}
 	return settle(s)
