@@ -56,7 +56,7 @@ func (c *command) measureManySessions(parts []string, programs map[string]string
 func (m *manySessions) steps(parts []string) []func() error {
 	cost := func(name, goal string) func() error {
 		return func() error {
-			if !slices.Contains(parts, partCosts) || !slices.Contains(m.load.ops, name) {
+			if !slices.Contains(parts, partCosts) || !slices.Contains(m.ops, name) {
 				return nil
 			}
 			l := m.load
