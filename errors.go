@@ -69,15 +69,6 @@ func refused(op core.Op, err error) *Error {
 	return e
 }
 
-// named returns the error of a request with the name that its caller has given it. It returns nil if e is nil.
-func named(e *Error, name string) error {
-	if e == nil {
-		return nil
-	}
-	e.RequestID = name
-	return e
-}
-
 // outcomeOf returns the outcome of a failed request. Only writes have one.
 func outcomeOf(op core.Op, o core.Outcome) Outcome {
 	switch {
@@ -97,7 +88,7 @@ func failed(ctx context.Context, op core.Op, r core.Result) *Error {
 	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Outcome: outcomeOf(op, r.Outcome), Detail: rules.Explain(op, r)}
 	switch r.Code {
 	case core.CodeQuorum, core.CodeTimeout:
-		if !rules.IsGuarded(op) { // their requests count no replicas
+		if !op.IsGuarded() { // their requests count no replicas
 			e.Cause = &QuorumError{Acknowledged: r.Acknowledged, Required: r.Required, Outcome: e.Outcome}
 		}
 	case core.CodeConditionFailed:

@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -127,7 +127,5 @@ func TestKeysFail(t *testing.T) {
 // keysFrom is Node.Keys with pages from read.
 func keysFrom(t *testing.T, n *Node, read rules.Lister, prefix string, options []Option) iter.Seq2[string, error] {
 	t.Helper()
-	l := n.list(prefix, opaque.List, options)
-	l.read = read
-	return pages(t.Context(), l, keysOfPage)
+	return calls.New(sender{n, read}, time.Minute, time.Minute).Names(t.Context(), core.OpListKeys, prefix, options)
 }

@@ -6,17 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Node is a member of a cluster inside this process. Its methods may be called by several
@@ -25,7 +25,7 @@ type Node struct {
 	id      id.Node
 	cfg     *Config
 	service *wholenode.Service
-	options *sync.Pool // of *wrap.Options
+	calls   *calls.Store
 	testHandle
 }
 
@@ -55,7 +55,8 @@ func NewNode(id, listenAddr string, cfg *Config) (*Node, error) {
 	if err != nil {
 		return nil, invalidConfig([]error{err})
 	}
-	n := &Node{id: self, cfg: cfg, service: s, options: &sync.Pool{New: func() any { return new(wrap.Options) }}}
+	n := &Node{id: self, cfg: cfg, service: s}
+	n.calls = calls.New(sender{n, rules.ListKeys}, cfg.RequestTimeout, cfg.PeerTimeout)
 	n.testHandle = testaccess.NewHandle(&n.service, options)
 	return n, nil
 }

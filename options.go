@@ -75,3 +75,12 @@ func WithDatabase(n int) Option { return store.WithDatabase(n) }
 
 // KeepExpiry makes the change of a guarded key keep the expiry time of the old value. See [store.KeepExpiry].
 func KeepExpiry() Option { return store.KeepExpiry() }
+
+// Settle makes an Update merge the siblings that concurrent writers have left. See [store.Settle].
+func Settle(resolve Resolver) Option { return store.Settle(resolve) }
+
+// WithProgress makes a watch mark the end of its list, and each new cursor. See [store.WithProgress].
+func WithProgress() Option { return store.WithProgress() }
+
+// WaitWhile makes Get wait while the key has the values of an earlier result. See [store.WaitWhile].
+func WaitWhile(last *GetResult, most time.Duration) Option { return store.WaitWhile(last, most) }

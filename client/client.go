@@ -18,12 +18,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // Client reads and writes the keys of a cluster. It is safe for concurrent use.
 type Client struct {
 	cfg        Config
+	calls      *calls.Store
 	seeds      []string // the addresses given to New
 	logger     *slog.Logger
 	given      []*node // the nodes at these addresses
@@ -79,6 +81,7 @@ func New(ctx context.Context, addrs []string, cfg *Config) (*Client, error) {
 	if c.logger == nil {
 		c.logger = slog.New(slog.DiscardHandler)
 	}
+	c.calls = calls.New(sender{c}, cfg.Timeout, cfg.AttemptTimeout)
 	c.dial = dialOptions(cfg)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	for _, addr := range c.seeds {

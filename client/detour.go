@@ -7,7 +7,8 @@ import (
 	"sync"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // A node that is cut off from most owners of a collection still answers its watches. The client then looks for a better node
@@ -34,8 +35,8 @@ type detours struct {
 
 // detour says where the watches of one collection go. Each has a goroutine.
 type detour struct {
-	via   *spare                 // nil: they take the usual route
-	probe *dynamov1.WatchRequest // unless it is nil, a better node is wanted for this request
+	via   *spare         // nil: they take the usual route
+	probe *calls.Request // unless it is nil, a better node is wanted for this request
 	used  time.Time
 }
 
@@ -60,7 +61,7 @@ func (ds *detours) nodeFor(collection string) *node {
 
 // seekDetour asks for a better node than the one that has answered a watch.
 func (c *Client) seekDetour(r *request) {
-	ds, collection, m := &c.detours, *r.Collection, r.rows.GetWatch()
+	ds, collection := &c.detours, *r.Collection
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if ds.byCollection == nil {
@@ -77,7 +78,8 @@ func (c *Client) seekDetour(r *request) {
 		c.mu.Unlock()
 	}
 	d.used = time.Now()
-	d.probe = &dynamov1.WatchRequest{Collection: m.Collection, Prefix: m.Prefix, Cursor: m.Cursor, R: m.R, Quorum: m.Quorum}
+	d.probe = &calls.Request{Op: core.OpWatch, Collection: &collection, Key: r.Key, Options: r.Options}
+	d.probe.At = r.At
 }
 
 // keepDetour searches whenever that is wanted, until the detour is idle or the client is closed.
@@ -101,7 +103,7 @@ func (c *Client) keepDetour(collection string, d *detour) {
 }
 
 // searchDetour tries some addresses, until one leads to most owners. Only the goroutine of the detour calls it.
-func (c *Client) searchDetour(d *detour, probe *dynamov1.WatchRequest) {
+func (c *Client) searchDetour(d *detour, probe *calls.Request) {
 	if d.via != nil && c.reachesMajority(d.via.node, probe) { // the watch began before the previous search had ended
 		return
 	}
@@ -139,13 +141,12 @@ func (c *Client) detourAddrs() []string {
 }
 
 // reachesMajority reports whether a node answers a watch from an owner that is not cut off.
-func (c *Client) reachesMajority(n *node, probe *dynamov1.WatchRequest) bool {
+func (c *Client) reachesMajority(n *node, probe *calls.Request) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, detourTimeout)
 	defer cancel()
-	r := c.newRequest(opWatch, "", nil, nil)
+	r := c.prepare(probe)
 	defer c.recycle(r)
-	r.Collection, r.via, r.onlyVia = new(string(probe.Collection)), n, true
-	r.rows = &dynamov1.Request{Op: &dynamov1.Request_Watch{Watch: probe}}
+	r.via, r.onlyVia = n, true
 	reply, err := c.do(ctx, r)
 	return err == nil && !reply.GetWatch().GetCutOff()
 }

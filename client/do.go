@@ -11,7 +11,9 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -22,7 +24,7 @@ const maxDoublings = 16
 // request's operation expects. After an error it is nil, or has the failure.
 func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 	if err := r.check(); err != nil {
-		return nil, refused(r, err)
+		return nil, calls.NotExecuted(&r.Request, err.Kind, err.Detail)
 	}
 	if c.ctx.Err() != nil || ctx.Err() != nil {
 		return nil, c.ended(ctx, r)
@@ -70,7 +72,7 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 // awaitLatest waits while the node that was asked last may still begin a write for which another one has answered.
 // Otherwise it could replace what the caller writes next.
 func (c *Client) awaitLatest(ctx context.Context, r *request) {
-	if r.latest == nil || !r.op.writes() || r.hedged || !r.latest.node.timed.Load() {
+	if r.latest == nil || !r.Op.IsWrite() || r.Hedged || !r.latest.node.timed.Load() {
 		return
 	}
 	r.timer.Reset(time.Until(r.latest.beginBy))
@@ -103,13 +105,13 @@ func (c *Client) sendNext(r *request) {
 		if !n.throttleFor(r).allows(time.Since(c.created), rand.Float64()) {
 			r.unanswered++
 			a.throttled = true
-			a.answer(throttledReply(r.op), nil)
+			a.answer(throttledReply(r.Op), nil)
 			r.pausing, r.next = false, r.deadline
 			return
 		}
 		next := time.Now().Add(c.attemptTimeout(r))
 		a.beginBy = earlier(next, r.deadline)
-		if r.once || r.hedged { // no other node is asked, or only one copy can take effect
+		if r.once || r.Hedged { // no other node is asked, or only one copy can take effect
 			a.beginBy = r.deadline
 		}
 		if r.last = n.put(a); r.last == nil {
@@ -129,7 +131,7 @@ func (c *Client) sendNext(r *request) {
 // request sets its own limit. The time to wait comes on top.
 func (c *Client) timeout(r *request) time.Duration {
 	usual := c.cfg.Timeout
-	if r.op.lists() {
+	if r.Op.IsList() {
 		usual = max(usual, listTimeout)
 	}
 	return min(cmp.Or(r.Timeout, usual+id.TransferTime(r.valueBytes()))+r.waits(), maxTimeout)
@@ -139,13 +141,13 @@ func (c *Client) timeout(r *request) time.Duration {
 // next one. Large values get more time, because to send them twice would delay them further. So does a write that was
 // late, because all nodes may be as slow.
 func (c *Client) attemptTimeout(r *request) time.Duration {
-	if r.op.lists() {
+	if r.Op.IsList() {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
-	if r.op == opRange { // a node may need half of the timeout for a page; asking a second one earlier doubles the work
+	if r.Op.Base() == core.OpRange { // a node may need half of the timeout for a page; asking a second one earlier doubles the work
 		return max(c.cfg.AttemptTimeout, c.timeout(r)/2)
 	}
-	if r.hedged {
+	if r.Hedged {
 		return hedgeAfter << r.unanswered
 	}
 	return (c.cfg.AttemptTimeout+id.TransferTime(r.valueBytes()))<<min(r.late, maxDoublings) + r.waits()
@@ -166,7 +168,7 @@ func (c *Client) handleTimer(r *request, now time.Time) {
 		c.sendNext(r)
 		return
 	}
-	if r.hedged { // the node is not late yet, and a lock must not wait for the budget
+	if r.Hedged { // the node is not late yet, and a lock must not wait for the budget
 		c.sendNext(r)
 		return
 	}
@@ -206,14 +208,14 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	}
 	r.avoidFailed(a.node, f)
 	if f == nil {
-		if !r.op.answeredBy(a.reply) {
+		if !answers(a.reply, r.Op) {
 			return true, malformed(r, errors.New("the reply has the type of another operation"))
 		}
 		c.budgetFor(r).earn(r)
 		return true, nil
 	}
 	if strings.HasPrefix(f.Message, unknownOperation) {
-		f = unsupported(r.op, f)
+		f = unsupported(r.Op, f)
 	}
 	r.failureID, r.breakerOpen = f.RequestId, len(f.OpenBreakers) > 0
 	r.possiblyExecuted = r.possiblyExecuted || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
@@ -262,7 +264,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		}
 		return r.unanswered > 0
 	case dynamov1.Reason_REASON_TIMEOUT:
-		if !r.op.writes() || !a.node.timed.Load() || time.Since(a.sent) >= a.timeout {
+		if !r.Op.IsWrite() || !a.node.timed.Load() || time.Since(a.sent) >= a.timeout {
 			return false
 		}
 		// Only the time to begin was over. The next attempt takes the place of one that could have waited, so it
@@ -290,11 +292,11 @@ func (r *request) backsOff() bool {
 const unknownOperation = "the request has no "
 
 // unsupported returns the failure that a node of this release would report in place of f.
-func unsupported(o op, f *dynamov1.Failure) *dynamov1.Failure {
+func unsupported(o core.Op, f *dynamov1.Failure) *dynamov1.Failure {
 	out := &dynamov1.Failure{
 		Reason: dynamov1.Reason_REASON_UNSUPPORTED, Message: contract.CodeUnsupported.Info().Message, RequestId: f.RequestId,
 	}
-	if o.writes() {
+	if o.IsWrite() {
 		out.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	}
 	return out

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // encoder encodes messages of requests. It reuses its memory. The zero value is ready to
@@ -44,50 +46,124 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	s.request.Id, s.request.Timeout = id, uint64(a.timeout)
 	s.request.BeginBy, s.request.Repeat = int64(beginBy), a.repeat
 	s.request.RequestId, s.request.Traceparent = r.RequestID, r.trace
-	switch r.op {
-	case opGet:
-		s.get.Key, s.get.R, s.get.Quorum, s.get.BlockingRepair, s.get.Seen = r.key, r.R, r.quorum(), r.Blocking, r.context
+	switch r.Op { // the usual operations need no allocation
+	case core.OpGet:
+		s.get.Key, s.get.R, s.get.Quorum, s.get.BlockingRepair, s.get.Seen = r.key, uint32(r.R), r.quorum(), r.blocks(), r.context
 		s.get.Latest, s.get.Wait, s.request.Op = r.Latest, r.waitMessage(), &s.getOf
-	case opPut:
-		s.put.Key, s.put.Value, s.put.Context, s.put.Overwrite = r.key, r.value, r.context, r.Overwrite
-		s.put.W, s.put.Quorum, s.put.WriteId = r.W, r.quorum(), r.WriteID[:]
+	case core.OpPut:
+		s.put.Key, s.put.Value, s.put.Context, s.put.Overwrite = r.key, r.Value, r.context, r.Overwrite
+		s.put.W, s.put.Quorum, s.put.WriteId = uint32(r.W), r.quorum(), r.WriteID[:]
 		s.put.Ttl, s.put.Expires = uint64(r.Lifetime.TTL), expiresOf(r.Lifetime)
 		s.request.Op = &s.putOf
 		if r.Lifetime != (contract.Lifetime{}) {
 			s.request.Op = &s.endingOf
 		}
-	case opDelete:
+	case core.OpDelete:
 		s.delete.Key, s.delete.Context, s.delete.Overwrite = r.key, r.context, r.Overwrite
-		s.delete.W, s.delete.Quorum, s.delete.WriteId = r.W, r.quorum(), r.WriteID[:]
+		s.delete.W, s.delete.Quorum, s.delete.WriteId = uint32(r.W), r.quorum(), r.WriteID[:]
 		s.request.Op = &s.deleteOf
-	case opList: // rare, so it needs no memory in each slot
-		s.request.Op = &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{
-			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(), Values: r.values, Latest: r.Latest,
-		}}
-	case opCollections:
-		s.request.Op = &dynamov1.Request_Collections{Collections: &dynamov1.CollectionsRequest{
-			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(),
-		}}
-	case opFields:
-		s.request.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
-			Key: r.key, R: r.R, Quorum: r.quorum(), Names: r.names, BlockingRepair: r.Blocking, Seen: r.context,
-		}}
-	case opUpdate:
-		s.request.Op = &dynamov1.Request_Update{Update: r.update}
-		if r.Lifetime != (contract.Lifetime{}) {
-			s.request.Op = &dynamov1.Request_EndingUpdate{EndingUpdate: r.update}
+	default:
+		if r.Op.HasPages() {
+			r.setPage(&s.request)
+		} else {
+			r.setSingle(&s.request)
 		}
-	case opGetExpiry, opSetExpiry, opGuardedGetExpiry, opGuardedSetExpiry:
-		r.setExpiry(&s.request)
-	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedList:
-		r.setGuarded(&s.request)
-	case opRange, opWatch:
-		s.request.Op = r.rows.Op
 	}
-	if r.Collection != nil {
+	if r.Collection != nil && !r.Op.HasPages() {
 		asRow(&s.request, *r.Collection)
 	}
 	e.requests.Requests = append(e.requests.Requests, &s.request)
+}
+
+// setSingle sets the operation of a message to a request for a counter, set, map, expiry or guarded key.
+func (r *request) setSingle(m *dynamov1.Request) {
+	database, ttl, expires := uint32(r.Database), uint64(r.Lifetime.TTL), expiresOf(r.Lifetime)
+	switch r.Op {
+	case core.OpGetFields:
+		m.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
+			Key: r.key, R: uint32(r.R), Quorum: r.quorum(), Names: r.names, BlockingRepair: r.blocks(), Seen: r.context,
+		}}
+	case core.OpUpdate:
+		m.Op = &dynamov1.Request_Update{Update: r.update}
+		if r.Lifetime != (contract.Lifetime{}) {
+			m.Op = &dynamov1.Request_EndingUpdate{EndingUpdate: r.update}
+		}
+	case core.OpGetExpiry, core.OpGuardedGetExpiry:
+		m.Op = &dynamov1.Request_GetExpiry{GetExpiry: &dynamov1.GetExpiryRequest{
+			Key: r.key, Database: uint32(r.DatabaseOrNone()), R: uint32(r.R), Quorum: r.quorum(), BlockingRepair: r.blocks(), Seen: r.context,
+		}}
+	case core.OpSetExpiry, core.OpGuardedSetExpiry:
+		set := &dynamov1.SetExpiryRequest{Key: r.key, Database: uint32(r.DatabaseOrNone()), Ttl: ttl, Expires: expires, W: uint32(r.W), Quorum: r.quorum()}
+		if !r.WriteID.IsZero() {
+			set.WriteId = r.WriteID[:]
+		}
+		m.Op = &dynamov1.Request_SetExpiry{SetExpiry: set}
+	case core.OpGuardedGet:
+		m.Op = &dynamov1.Request_GuardedGet{GuardedGet: &dynamov1.GuardedGetRequest{Key: r.key, Database: database, Wait: r.waitMessage()}}
+	case core.OpGuardedWrite:
+		m.Op = &dynamov1.Request_GuardedPut{GuardedPut: &dynamov1.GuardedPutRequest{
+			Key: r.key, Database: database, Condition: r.condition(), Value: r.Value, Ttl: ttl, Expires: expires,
+		}}
+	case core.OpGuardedDelete:
+		m.Op = &dynamov1.Request_GuardedDelete{GuardedDelete: &dynamov1.GuardedDeleteRequest{Key: r.key, Database: database, Condition: r.condition()}}
+	default:
+		panic("client: no message for the operation " + r.Op.String())
+	}
+}
+
+// setPage sets the operation of a message to a request for a page of a list, range or watch.
+func (r *request) setPage(m *dynamov1.Request) {
+	cursor, replicas, limit := []byte(r.At), uint32(r.R), uint32(min(r.Limit, 1<<30))
+	switch r.Op {
+	case core.OpList, core.OpListKeys:
+		m.Op = &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{
+			Prefix: r.key, Cursor: cursor, R: replicas, Quorum: r.quorum(), Values: r.ListsValues(), Latest: r.Latest,
+		}}
+	case core.OpListCollections:
+		m.Op = &dynamov1.Request_Collections{Collections: &dynamov1.CollectionsRequest{Prefix: r.key, Cursor: cursor, R: replicas, Quorum: r.quorum()}}
+	case core.OpGuardedList, core.OpGuardedListKeys:
+		m.Op = &dynamov1.Request_GuardedKeys{GuardedKeys: &dynamov1.GuardedKeysRequest{
+			Prefix: r.key, Cursor: cursor, Database: uint32(r.Database), Values: r.ListsValues(),
+		}}
+	case core.OpRange:
+		m.Op = &dynamov1.Request_Range{Range: &dynamov1.RangeRequest{
+			Collection: []byte(*r.Collection), From: []byte(r.From), To: []byte(r.To), Prefix: r.key, Reverse: r.Reverse,
+			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(), Latest: r.Latest,
+		}}
+	case core.OpCount:
+		m.Op = &dynamov1.Request_Count{Count: &dynamov1.CollectionRequest{
+			Collection: []byte(*r.Collection), From: []byte(r.From), To: []byte(r.To), Prefix: r.key,
+			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(),
+		}}
+	case core.OpWatch:
+		m.Op = &dynamov1.Request_Watch{Watch: &dynamov1.WatchRequest{
+			Collection: []byte(*r.Collection), Prefix: r.key, Cursor: cursor, Wait: r.Await, R: replicas, Quorum: r.quorum(),
+		}}
+	default:
+		panic("client: no message for the operation " + r.Op.String())
+	}
+}
+
+// asRow turns the operation of a message into that for a row. A node of an older release refuses it.
+func asRow(m *dynamov1.Request, collection string) {
+	row := &dynamov1.RowRequest{Collection: []byte(collection)}
+	switch op := m.Op.(type) {
+	case *dynamov1.Request_Get:
+		row.Op = &dynamov1.RowRequest_Get{Get: op.Get}
+	case *dynamov1.Request_Put, *dynamov1.Request_EndingPut:
+		row.Op = &dynamov1.RowRequest_Put{Put: cmp.Or(m.GetPut(), m.GetEndingPut())}
+	case *dynamov1.Request_Delete:
+		row.Op = &dynamov1.RowRequest_Delete{Delete: op.Delete}
+	case *dynamov1.Request_Fields:
+		row.Op = &dynamov1.RowRequest_Fields{Fields: op.Fields}
+	case *dynamov1.Request_Update, *dynamov1.Request_EndingUpdate:
+		row.Op = &dynamov1.RowRequest_Update{Update: cmp.Or(m.GetUpdate(), m.GetEndingUpdate())}
+	case *dynamov1.Request_GetExpiry:
+		row.Op = &dynamov1.RowRequest_GetExpiry{GetExpiry: op.GetExpiry}
+	case *dynamov1.Request_SetExpiry:
+		row.Op = &dynamov1.RowRequest_SetExpiry{SetExpiry: op.SetExpiry}
+	}
+	m.Op = &dynamov1.Request_Row{Row: row}
 }
 
 // encode writes the message into memory from alloc and starts a new message.
@@ -104,6 +180,36 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 	}
 	clear(e.requests.Requests)
 	e.requests.Requests = e.requests.Requests[:0]
+}
+
+// The kinds of quorums, conditions, types and actions have the same numbers in the messages as in the node.
+
+func (r *request) quorum() dynamov1.QuorumKind { return dynamov1.QuorumKind(r.Quorum) }
+
+func (r *request) blocks() bool { return r.Repair == core.RepairBlocking }
+
+func (r *request) condition() *dynamov1.Condition {
+	return &dynamov1.Condition{Kind: dynamov1.ConditionKind(r.If.Kind), Version: r.If.Version, Losses: r.Losses, ReturnPresent: r.Present}
+}
+
+// updateMessage returns the change of a counter, set or map.
+func (r *request) updateMessage() *dynamov1.UpdateRequest {
+	m := &dynamov1.UpdateRequest{
+		Key: r.key, Type: dynamov1.KeyType(r.Update.Type), Changes: make([]*dynamov1.Change, len(r.Update.Changes)),
+		W: uint32(r.W), Quorum: r.quorum(), WriteId: r.WriteID[:], Ttl: uint64(r.Lifetime.TTL), Expires: expiresOf(r.Lifetime), Seen: r.context,
+	}
+	for i, c := range r.Update.Changes {
+		m.Changes[i] = &dynamov1.Change{Action: dynamov1.Action(c.Action), Field: c.Field, Value: c.Value, Number: c.Number}
+	}
+	return m
+}
+
+// waitMessage returns the wait of a get as the messages have it, or nil.
+func (r *request) waitMessage() *dynamov1.Wait {
+	if r.Wait == nil {
+		return nil
+	}
+	return &dynamov1.Wait{Time: uint64(r.Wait.For), Tag: r.Wait.Tag}
 }
 
 // expiresOf returns the fixed expiry time of a lifetime in Unix nanoseconds, or 0 if it has none.

@@ -9,25 +9,17 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // errMalformed is the kind of error for a reply that the client does not understand.
 var errMalformed = errors.New("malformed reply")
 
-// refused completes the error of a request that was not sent.
-func refused(r *request, e *Error) *Error {
-	e.Op, e.RequestID = r.op.String(), r.RequestID
-	if r.op.writes() {
-		e.Outcome = NotWritten
-	}
-	return e
-}
-
 // outcome returns the outcome of a write that failed. It is empty for a read.
 func (r *request) outcome() Outcome {
 	switch {
-	case !r.op.writes():
+	case !r.Op.IsWrite():
 		return ""
 	case r.possiblyExecuted || r.unanswered > 0:
 		return Unknown
@@ -50,7 +42,7 @@ func (c *Client) ended(ctx context.Context, r *request) *Error {
 	if d, ok := ctx.Deadline(); ok && !time.Now().Before(d) {
 		why = context.DeadlineExceeded // ctx itself reports this a moment later
 	}
-	e := &Error{Op: r.op.String(), Kind: ErrTimeout, Outcome: r.outcome(), Cause: errors.Join(why, r.last), RequestID: r.name()}
+	e := &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: r.outcome(), Cause: errors.Join(why, r.last), RequestID: r.name()}
 	switch {
 	case c.ctx.Err() != nil:
 		e.Kind = ErrClosed
@@ -74,35 +66,35 @@ func (c *Client) ended(ctx context.Context, r *request) *Error {
 // lost returns the error of a write that must not be executed twice, when the connection broke before the answer.
 func lost(r *request) *Error {
 	advice := "; the client does not repeat an addition that may have counted"
-	if r.op.isGuarded() {
+	if r.Op.IsGuarded() {
 		advice = "; the client does not repeat a write of a guarded key that may have been executed, so read the key"
 	}
-	return &Error{Op: r.op.String(), Kind: ErrTimeout, Outcome: Unknown, RequestID: r.name(), Detail: r.last.Error() + advice}
+	return &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: Unknown, RequestID: r.name(), Detail: r.last.Error() + advice}
 }
 
 // malformed returns the error for a reply that the client does not understand.
 func malformed(r *request, err error) *Error {
 	r.possiblyExecuted = true
-	return &Error{Op: r.op.String(), Kind: errMalformed, Outcome: r.outcome(), Detail: err.Error(), RequestID: r.name()}
+	return &Error{Op: r.Op.String(), Kind: errMalformed, Outcome: r.outcome(), Detail: err.Error(), RequestID: r.name()}
 }
 
 // failed returns the error for a failure that a node reported.
 func failed(r *request, f *dynamov1.Failure) *Error {
-	e := &Error{Op: r.op.String(), Kind: kindOf(f.Reason), Outcome: r.outcome(), Detail: f.Message, RequestID: r.name()}
+	e := &Error{Op: r.Op.String(), Kind: kindOf(f.Reason), Outcome: r.outcome(), Detail: f.Message, RequestID: r.name()}
 	if errors.Is(e, errMalformed) {
 		e.Detail = fmt.Sprintf("the node reported the unknown reason %d: %s", f.Reason, f.Message)
 	}
 	switch {
 	case f.Reason == dynamov1.Reason_REASON_CONDITION_FAILED:
 		e.Cause = &ConditionError{Version: f.Version}
-	case r.op.isGuarded(): // their requests count no replicas
+	case r.Op.IsGuarded(): // their requests count no replicas
 	case f.Reason == dynamov1.Reason_REASON_QUORUM || f.Reason == dynamov1.Reason_REASON_TIMEOUT:
 		e.Cause = &QuorumError{Acknowledged: int(f.Replicas), Required: int(f.Required), Outcome: e.Outcome}
 	}
 	if r.breakerOpen {
 		e.Cause = errors.Join(e.Cause, ErrBreakerOpen)
 	}
-	r.reportQuorum(f.Replicas, f.Fallbacks, f.Required)
+	calls.ReportQuorum(&r.Request, f.Replicas, f.Fallbacks, f.Required)
 	return e
 }
 

@@ -15,9 +15,10 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // FuzzReplies checks that any reply gives a result or an error.
@@ -30,15 +31,14 @@ func FuzzReplies(f *testing.F) {
 		c := &Client{}
 		c.topology.Store(&topology{width: 1, owners: []uint16{0}, nodes: make([]member, 1)}) // a node without an address
 		for _, reply := range m.Replies {
-			for _, o := range []op{opGet, opPut, opDelete, opList, opFields, opUpdate, opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedList} {
+			for o := range core.Op(core.OpsWithVariants) {
 				r := newRequest()
-				r.op, r.unanswered = o, 1 // another attempt is open, so the client does not send a new one
+				r.Op, r.unanswered = o, 1 // another attempt is open, so the client does not send a new one
 				ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: reply})
-				if !ended || err != nil || o != opGet {
+				if !ended || err != nil {
 					continue
 				}
-				result, err := resultOf([]byte("k"), reply.GetGot())
-				if (result == nil) == (err == nil) {
+				if result, err := r.decode(reply); o == core.OpGet && (result.Context == nil) == (err == nil) {
 					t.Fatalf("%v, %v", result, err)
 				}
 			}
@@ -249,7 +249,7 @@ func TestPick(t *testing.T) {
 
 func TestBudget(t *testing.T) {
 	small, large, largest := newRequest(), newRequest(), newRequest()
-	large.value, largest.value = make([]byte, 1<<20), make([]byte, id.MaxValueBytes)
+	large.Value, largest.Value = make([]byte, 1<<20), make([]byte, id.MaxValueBytes)
 	var b budget
 	spend := func(r *request) (n int) {
 		for b.spend(r) {
@@ -316,11 +316,19 @@ func TestNodesRecover(t *testing.T) {
 	}
 }
 
+// newGet returns a request that can be encoded.
+func newGet() *request {
+	r := newRequest()
+	r.Op = core.OpGet
+	return r
+}
+
 // queued returns a link that has not connected, to a node whose goroutines do not run, and
 // a client with only this node.
 func queued(t *testing.T) (*link, *Client) {
 	t.Helper()
 	c := &Client{cfg: *DefaultConfig(), nodes: map[string]*node{}, requests: sync.Pool{New: func() any { return newRequest() }}}
+	c.calls = calls.New(sender{c}, c.cfg.Timeout, c.cfg.AttemptTimeout)
 	c.ctx, c.cancel = context.WithCancel(t.Context())
 	t.Cleanup(c.cancel)
 	n := &node{addr: "a:1", window: latency.New(latency.Default())}
@@ -336,16 +344,16 @@ func queued(t *testing.T) (*link, *Client) {
 func TestQueuesAreBounded(t *testing.T) {
 	l, c := queued(t)
 	for range maxQueued {
-		if err := l.put(&attempt{request: newRequest(), node: l.node}); err != nil {
+		if err := l.put(&attempt{request: newGet(), node: l.node}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := l.put(&attempt{request: newRequest(), node: l.node}); !errors.Is(err, errFull) {
+	if err := l.put(&attempt{request: newGet(), node: l.node}); !errors.Is(err, errFull) {
 		t.Errorf("one request more than the limit: %v", err)
 	}
 	large, _ := queued(t)
-	r, n := newRequest(), 0
-	r.value, r.deadline = make([]byte, id.MaxValueBytes), time.Now().Add(time.Minute)
+	r, n := newGet(), 0
+	r.Value, r.deadline = make([]byte, id.MaxValueBytes), time.Now().Add(time.Minute)
 	for large.put(&attempt{request: r, node: large.node}) == nil {
 		n++
 	}
@@ -366,8 +374,8 @@ func TestQueuesAreBounded(t *testing.T) {
 func TestPendingBytesAreLimited(t *testing.T) {
 	l, _ := queued(t)
 	for range 10 {
-		r := newRequest()
-		r.value, r.deadline = make([]byte, 1<<20), time.Now().Add(time.Minute)
+		r := newGet()
+		r.Value, r.deadline = make([]byte, 1<<20), time.Now().Add(time.Minute)
 		if err := l.put(&attempt{request: r, node: l.node}); err != nil {
 			t.Fatal(err)
 		}
@@ -419,9 +427,9 @@ func TestAbandonedRequestsAreNotSent(t *testing.T) {
 // limit is before the next attempt. Otherwise it continues.
 func TestOverloadIsNoTimeout(t *testing.T) {
 	for left, ends := range map[time.Duration]bool{10 * time.Millisecond: true, time.Minute: false} {
-		c, r := &Client{}, newRequest()
-		r.op, r.deadline = opPut, time.Now().Add(left)
-		ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: throttledReply(opPut)})
+		c, r := &Client{}, newGet()
+		r.Op, r.deadline = core.OpPut, time.Now().Add(left)
+		ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: throttledReply(core.OpPut)})
 		if e, ok := errors.AsType[*Error](err); ended != ends || ok != ends || ok && (!errors.Is(err, ErrOverloaded) || e.Outcome != NotWritten) {
 			t.Errorf("with %v left: ended %t, %v", left, ended, err)
 		}
@@ -441,7 +449,7 @@ func TestPauses(t *testing.T) {
 		"overloaded":  {overloadBackoff(), []time.Duration{20 * ms, 40 * ms, 80 * ms, 160 * ms, 320 * ms, 640 * ms, 1000 * ms, 1000 * ms}},
 		"unreachable": {unreachableBackoff(), []time.Duration{10 * ms, 20 * ms, 40 * ms, 50 * ms, 50 * ms}},
 	} {
-		r := newRequest()
+		r := newGet()
 		for i, least := range test.least {
 			before := time.Now()
 			r.pause(test.policy)
@@ -457,7 +465,7 @@ func TestLateRequestsAreNotSent(t *testing.T) {
 	l, _ := queued(t)
 	now := time.Now()
 	for _, left := range []time.Duration{-time.Millisecond, time.Minute, 0} {
-		r := newRequest()
+		r := newGet()
 		r.deadline = now.Add(left)
 		if err := l.put(&attempt{request: r, node: l.node}); err != nil {
 			t.Fatal(err)
@@ -506,7 +514,7 @@ func TestLargeWritesGetMoreTime(t *testing.T) {
 		{3 << 20, 0, 5 * time.Second, 3500 * time.Millisecond},
 		{3 << 20, time.Second, time.Second, 3500 * time.Millisecond},
 	} {
-		r := &request{value: make([]byte, test.size), Options: wrap.Options{Timeout: test.own}}
+		r := &request{Request: calls.Request{Op: core.OpPut, Value: make([]byte, test.size), Timeout: test.own}}
 		if whole, attempt := c.timeout(r), c.attemptTimeout(r); whole != test.whole || attempt != test.attempt {
 			t.Errorf("a write of %d bytes with the limit %v has %v, and %v for an attempt; want %v and %v",
 				test.size, test.own, whole, attempt, test.whole, test.attempt)
@@ -517,7 +525,8 @@ func TestLargeWritesGetMoreTime(t *testing.T) {
 // TestMargin checks how much earlier than a request the time of the node ends.
 func TestMargin(t *testing.T) {
 	const ms = time.Millisecond
-	read, covers, write := &request{op: opGet}, &request{op: opGet, context: []byte("c")}, &request{op: opPut, context: []byte("c")}
+	get, put := calls.Request{Op: core.OpGet}, calls.Request{Op: core.OpPut}
+	read, covers, write := &request{Request: get}, &request{Request: get, context: []byte("c")}, &request{Request: put, context: []byte("c")}
 	for _, test := range []struct {
 		request    *request
 		left, want time.Duration
@@ -530,7 +539,7 @@ func TestMargin(t *testing.T) {
 		{covers, time.Minute, 200 * ms},
 	} {
 		if got := test.request.margin(test.left); got != test.want {
-			t.Errorf("a %v with a context of %d bytes and %v left has a margin of %v; want %v", test.request.op, len(test.request.context), test.left, got, test.want)
+			t.Errorf("a %v with a context of %d bytes and %v left has a margin of %v; want %v", test.request.Op, len(test.request.context), test.left, got, test.want)
 		}
 	}
 }
@@ -538,9 +547,9 @@ func TestMargin(t *testing.T) {
 // The fallbacks of a failed read are reported as Fallbacks, and those of a write as Hinted.
 func TestQuorumOfFailures(t *testing.T) {
 	read, write := QuorumMet{Replicas: 1, Fallbacks: 1, Required: 2}, QuorumMet{Replicas: 1, Hinted: 1, Required: 2}
-	for o, want := range map[op]QuorumMet{opGet: read, opFields: read, opPut: write, opDelete: write, opUpdate: write} {
+	for o, want := range map[core.Op]QuorumMet{core.OpGet: read, core.OpGetFields: read, core.OpPut: write, core.OpDelete: write, core.OpUpdate: write} {
 		var got QuorumMet
-		_ = failed(&request{op: o, Options: wrap.Options{Report: &got}}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
+		_ = failed(&request{Request: calls.Request{Op: o, Report: &got}}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
 		if got != want {
 			t.Errorf("%v reports %+v, want %+v", o, got, want)
 		}

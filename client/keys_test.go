@@ -11,7 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 )
 
 // lists answers requests for pages of the keys k0 to k5, two at a time. The cursor is the next number.
@@ -139,7 +139,7 @@ func TestRefusedLists(t *testing.T) {
 	for name, option := range map[string]client.Option{
 		"overwrite": client.Overwrite(), "blocking": client.BlockingRepair(), "a report": client.ReportQuorum(new(client.QuorumMet)),
 		"a ttl": client.WithTTL(time.Hour), "settle": client.Settle(client.LastWriteWins), "r": client.WithR(0),
-		"seen": client.WithSeen(wrap.Context(contextOf(1))),
+		"seen": client.WithSeen(calls.WrapContext(contextOf(1))),
 	} {
 		if _, err := collect(c.Keys(t.Context(), "", option)); !errors.Is(err, client.ErrInvalidRequest) {
 			t.Errorf("%s: %v", name, err)

@@ -249,7 +249,7 @@ func (l *link) take(e *encoder, expired []*attempt) (_ []*attempt, more bool) {
 		l.pending[a.id] = a
 		a.timeout = max(left-a.request.margin(left), minTimeout)
 		var beginBy time.Duration
-		if a.request.op.writes() {
+		if a.request.Op.IsWrite() {
 			beginBy = l.clock.Earliest(a.beginBy.Sub(l.node.created))
 		}
 		e.add(l.next, a, beginBy)
@@ -285,7 +285,8 @@ func (l *link) receive(conn connection) error {
 		l.readClock(now, batch.Clock)
 		for _, r := range batch.Replies {
 			if a := l.takePending(r.Id); a != nil {
-				if o := a.request.op; o.lists() || o.isGuarded() || o == opRange || a.request.waits() > 0 || r.GetFailure().GetReason() == dynamov1.Reason_REASON_STALE { // take longer than others
+				slowKind := a.request.Op.HasPages() || a.request.Op.IsGuarded() || a.request.isWaiter()
+				if slowKind || r.GetFailure().GetReason() == dynamov1.Reason_REASON_STALE { // take longer than others
 					l.node.stalled.Store(false)
 				} else {
 					l.node.recordLatency(now, now.Sub(a.sent))

@@ -1,107 +1,31 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
-
-// op is the operation of a request.
-type op uint8
-
-const (
-	opGet op = iota
-	opPut
-	opDelete
-	opList
-	opCollections
-	opFields // reads a counter, set or map
-	opUpdate // changes one
-	opGetExpiry
-	opSetExpiry
-	opRange
-	opWatch
-	opGuardedGet
-	opGuardedPut
-	opGuardedDelete
-	opGuardedList
-	opGuardedGetExpiry
-	opGuardedSetExpiry
-)
-
-// String returns the name of the operation for error messages.
-func (o op) String() string {
-	return [...]string{
-		opGet: "get", opPut: "put", opDelete: "delete", opList: "list", opFields: "get", opUpdate: "update", opGetExpiry: "get", opSetExpiry: "update",
-		opGuardedGet: "guarded_get", opGuardedPut: "guarded_write", opGuardedDelete: "guarded_write", opGuardedList: "guarded_list",
-		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write", opRange: "range", opWatch: "watch", opCollections: "list",
-	}[o]
-}
-
-// writes reports whether the operation can change a key, so that its failure has an outcome.
-func (o op) writes() bool {
-	return o == opPut || o == opDelete || o == opUpdate || o == opSetExpiry ||
-		o == opGuardedPut || o == opGuardedDelete || o == opGuardedSetExpiry
-}
-
-// lists reports whether the operation returns a page of keys.
-func (o op) lists() bool { return o == opList || o == opCollections || o == opGuardedList }
-
-// isGuarded reports whether the operation is about guarded keys.
-func (o op) isGuarded() bool { return o >= opGuardedGet }
-
-// answeredBy reports whether the reply is one to this operation.
-func (o op) answeredBy(r *dynamov1.Reply) bool {
-	switch o {
-	case opGet:
-		return r.GetGot() != nil
-	case opList, opCollections, opGuardedList:
-		return r.GetKeys() != nil
-	case opRange:
-		return r.GetRange() != nil || r.GetCounted() != nil
-	case opWatch:
-		return r.GetWatch() != nil
-	case opFields:
-		return r.GetFields() != nil
-	case opUpdate:
-		return r.GetUpdated() != nil
-	case opGuardedGet:
-		return r.GetGuardedGot() != nil
-	case opGuardedPut, opGuardedDelete:
-		return r.GetGuardedWritten() != nil
-	case opGetExpiry, opSetExpiry, opGuardedGetExpiry, opGuardedSetExpiry:
-		return r.GetExpiry() != nil
-	case opPut, opDelete:
-	}
-	return r.GetWritten() != nil
-}
 
 // request is one request. Only its attempts change after the first one has begun.
 type request struct {
-	op          op
-	key         []byte // or the prefix of a list
-	value       []byte
-	context     []byte   // encoded, with Seen; empty if there is none. A write replaces it, and the result of a read covers it
-	page        string   // the cursor of this page of a list
-	values      bool     // the page has the contents of its keys
-	names       [][]byte // that the reply to opFields must have; none: all
+	calls.Request
+	key         []byte   // Key as bytes, in memory that is reused
+	context     []byte   // Context, encoded; empty if there is none. A write replaces it, and the result of a read covers it
+	names       [][]byte // Names as bytes
 	update      *dynamov1.UpdateRequest
-	rows        *dynamov1.Request   // has the operation of opRange and opWatch
-	updateBytes int                 // of update
-	condition   *dynamov1.Condition // of the write of a guarded key
-	once        bool                // the write must not be executed twice: it adds to a number, or is for a guarded key
-	hedged      bool                // the write of a guarded key goes to the next node after hedgeAfter
-	via         *node               // gets the first attempt, unless it is nil
-	onlyVia     bool                // no other node gets one
+	updateBytes int   // of update
+	once        bool  // the write must not be executed twice: it adds to a number, or is for a guarded key
+	via         *node // gets the first attempt, unless it is nil
+	onlyVia     bool  // no other node gets one
 	deadline    time.Time
 	trace       string // W3C traceparent; empty if there is none
-
-	wrap.Options
 	attempts
 }
 
@@ -138,43 +62,6 @@ func newRequest() *request {
 	return r
 }
 
-// apply applies options to the request, and returns it.
-func (r *request) apply(options []Option) *request {
-	for _, option := range options {
-		option(&r.Options)
-	}
-	return r
-}
-
-// quorum returns the kind of quorum as the messages have it.
-func (r *request) quorum() dynamov1.QuorumKind {
-	switch r.Quorum {
-	case opaque.QuorumStrict:
-		return dynamov1.QuorumKind_QUORUM_KIND_STRICT
-	case opaque.QuorumSloppy:
-		return dynamov1.QuorumKind_QUORUM_KIND_SLOPPY
-	case opaque.QuorumLocal:
-		return dynamov1.QuorumKind_QUORUM_KIND_LOCAL
-	case opaque.QuorumEach:
-		return dynamov1.QuorumKind_QUORUM_KIND_EACH
-	default:
-		return dynamov1.QuorumKind_QUORUM_KIND_UNSPECIFIED
-	}
-}
-
-// reportQuorum stores the quorum of the request if the caller has asked for it.
-func (r *request) reportQuorum(replicas, fallbacks, required uint32) {
-	if r.Report == nil {
-		return
-	}
-	*r.Report = QuorumMet{Replicas: int(replicas), Required: int(required)}
-	if r.op.writes() {
-		r.Report.Hinted = int(fallbacks)
-	} else {
-		r.Report.Fallbacks = int(fallbacks)
-	}
-}
-
 // attempt returns a new attempt for node n.
 func (r *request) attempt(n *node) *attempt {
 	a := &r.first
@@ -183,9 +70,9 @@ func (r *request) attempt(n *node) *attempt {
 	}
 	a.request, a.node = r, n
 	switch {
-	case r.Named:
+	case r.Repeat == core.RepeatNamed:
 		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_NAMED
-	case r.op.writes() && (r.possiblyExecuted || r.unanswered > 0):
+	case r.Op.IsWrite() && (r.possiblyExecuted || r.unanswered > 0):
 		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_UNANSWERED
 	}
 	return a
@@ -207,47 +94,44 @@ type attempt struct {
 
 // check returns an error if the request is invalid in a way that needs no node to detect.
 func (r *request) check() *Error {
-	if err := r.checkOptions(); err != nil {
-		return invalid("%v", err)
-	}
 	if r.Collection != nil {
 		return r.checkRow()
 	}
-	if r.op.lists() && len(r.key) > id.MaxKeyBytes {
+	if r.Op.IsList() && len(r.key) > id.MaxKeyBytes {
 		return invalid("the prefix has %d bytes; keys have at most %d", len(r.key), id.MaxKeyBytes)
 	}
-	if r.op.lists() {
+	if r.Op.IsList() {
 		return nil
 	}
 	return r.checkSizes()
 }
 
-// checkOptions returns an error if an option does not fit the operation.
-func (r *request) checkOptions() error {
-	switch r.op {
-	case opGet:
-		return r.Check(opaque.Get)
-	case opFields, opGetExpiry:
-		return r.Check(opaque.Read)
-	case opPut, opUpdate:
-		return r.Check(opaque.Write)
-	case opSetExpiry:
-		return r.Check(opaque.SetExpiry)
-	case opDelete:
-		return r.Check(opaque.Delete)
-	case opList, opCollections:
-		if r.values {
-			return r.Check(opaque.ListValues)
-		}
-		return r.Check(opaque.List)
-	case opRange, opWatch:
-		return r.Check(opaque.ListValues)
-	case opGuardedList:
-		return r.CheckGuardedList()
-	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedGetExpiry, opGuardedSetExpiry: // package store has checked them
+// checkRow returns an error if no node would accept the collection or the sort key.
+func (r *request) checkRow() *Error {
+	switch err := checkRowPart(contract.CollectionName, *r.Collection); {
+	case err != nil:
+		return err
+	case !r.Op.HasPages():
+		return cmp.Or(checkRowPart(contract.SortKey, r.key), r.checkSizes())
+	case r.keyBytes() > maxRowsRequest:
+		return &Error{Kind: ErrTooLarge, Detail: fmt.Sprintf("a bound, the prefix or the cursor is too long; sort keys have at most %d bytes", id.MaxSortKeyBytes)}
 	}
 	return nil
 }
+
+func checkRowPart[T string | []byte](what string, part T) *Error {
+	switch err := contract.CheckRowPart(what, len(part), 1); {
+	case err == nil:
+		return nil
+	case len(part) == 0:
+		return invalid("%v", err)
+	default:
+		return &Error{Kind: ErrTooLarge, Detail: err.Error()}
+	}
+}
+
+// maxRowsRequest is more bytes than any valid request for a range or a watch has.
+const maxRowsRequest = 16 << 10
 
 // checkSizes returns an error if no node would accept the key or the value.
 func (r *request) checkSizes() *Error {
@@ -269,20 +153,23 @@ func invalid(format string, args ...any) *Error {
 // margin returns the time for the node's answer to arrive, if this much is left of the request's time.
 func (r *request) margin(left time.Duration) time.Duration {
 	most := maxMargin
-	if hasSeen := len(r.context) > 0 && (!r.op.writes() || r.op == opUpdate); hasSeen {
+	if hasSeen := len(r.context) > 0 && (!r.Op.IsWrite() || r.Op == core.OpUpdate); hasSeen {
 		most = maxSeenMargin
 	}
 	return min(most, left/10)
 }
 
 // valueBytes returns the size of what a write sends.
-func (r *request) valueBytes() int { return len(r.value) + r.updateBytes }
+func (r *request) valueBytes() int { return len(r.Value) + r.updateBytes }
+
+// keyBytes returns the size of the key or prefix, with the bounds and the cursor of a page.
+func (r *request) keyBytes() int { return len(r.key) + len(r.From) + len(r.To) + len(r.At) }
 
 // size returns the approximate bytes of the request in a message.
 func (r *request) size() int {
-	n := r.rows.SizeVT()
+	n := r.keyBytes()
 	if r.Collection != nil {
 		n += len(*r.Collection)
 	}
-	return n + len(r.key) + len(r.page) + r.valueBytes() + len(r.context) + len(r.RequestID) + len(r.trace) + 64
+	return n + r.valueBytes() + len(r.context) + len(r.RequestID) + len(r.trace) + 64
 }

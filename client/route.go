@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -34,7 +35,7 @@ func (c *Client) pick(r *request) *node {
 	if r.onlyVia {
 		return nil
 	}
-	if r.op.isGuarded() {
+	if r.Op.IsGuarded() {
 		r.choosy = true
 		n := c.pickUsable(r)
 		if r.choosy = false; n != nil {
@@ -46,7 +47,7 @@ func (c *Client) pick(r *request) *node {
 
 // avoid makes guarded requests avoid some nodes for a while, if r is such a request.
 func (r *request) avoid(nodes ...*node) {
-	if !r.op.isGuarded() {
+	if !r.Op.IsGuarded() {
 		return
 	}
 	for _, n := range nodes {
@@ -101,8 +102,8 @@ func (t *topology) pickAny(r *request, here bool, most health) *node {
 
 // routeKey returns the key whose owners get the request. The pages of a list go to different nodes.
 func (r *request) routeKey() []byte {
-	if r.op.lists() {
-		return []byte(r.page)
+	if r.Op.IsList() {
+		return []byte(r.At)
 	}
 	if r.Collection != nil {
 		return []byte(*r.Collection)
@@ -131,7 +132,7 @@ func (t *topology) pickGiven(r *request, here bool, most health) *node {
 // keepsCoordinator reports whether all such requests for a key should go to the same owner. Different owners would leave
 // siblings after overwrites, store one share of a counter each, or outbid each other for a guarded key.
 func (r *request) keepsCoordinator() bool {
-	return r.Overwrite || r.op == opUpdate || r.op == opSetExpiry || r.op.isGuarded()
+	return r.Overwrite || r.Op.Base() == core.OpUpdate || r.Op.IsGuarded()
 }
 
 // pickOwner returns the first of the healthiest owners that is not clearly slower than
@@ -208,10 +209,11 @@ func (m *member) currentHealth() health {
 // probeEvery. A list has no key.
 func (c *Client) probe(n *node, r *request) {
 	now, last := int64(time.Since(c.created)), n.probed.Load()
-	if r.op.lists() || now-last < int64(probeEvery) || !n.probed.CompareAndSwap(last, now) {
+	if r.Op.IsList() || now-last < int64(probeEvery) || !n.probed.CompareAndSwap(last, now) {
 		return
 	}
-	p := &request{op: opGet, key: slices.Clone(r.routeKey()), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
+	p := &request{key: slices.Clone(r.routeKey()), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
+	p.Op = core.OpGet
 	_ = n.put(p.attempt(n)) // whether it is sent and answered does not matter
 }
 

@@ -10,8 +10,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // writeOf returns the dot of a write through a node.
@@ -90,7 +90,7 @@ func TestSession(t *testing.T) {
 		{"a delete", remove, contextOf(), contextOf(10)},
 		{"an update after a delete", update, contextOf(4, 6, 8, 10), contextOf(12)},
 		{"a read after an update", get(), contextOf(12), contextOf(12)},
-		{"a read with the context of another program", get(client.WithSeen(wrap.Context(other))), contextOf(12, 20), contextOf(12, 20)},
+		{"a read with the context of another program", get(client.WithSeen(calls.WrapContext(other))), contextOf(12, 20), contextOf(12, 20)},
 		{"a read after that", get(), contextOf(12, 20), contextOf(12, 20)},
 	} {
 		answer.Store(&step.answer)
@@ -148,7 +148,7 @@ func TestConcurrentSession(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				returned.Store(wrap.Inner(seen).Clock.Max(writeOf(1).Actor))
+				returned.Store(calls.UnwrapContext(seen).Clock.Max(writeOf(1).Actor))
 			}
 		})
 	}
@@ -158,7 +158,7 @@ func TestConcurrentSession(t *testing.T) {
 // TestStaleReads checks which nodes are asked for a read that the first ones call stale.
 func TestStaleReads(t *testing.T) {
 	stale := fails(dynamov1.Reason_REASON_STALE, noOutcome)
-	seen := client.WithSeen(wrap.Context(contextOf(1)))
+	seen := client.WithSeen(calls.WrapContext(contextOf(1)))
 	fakes, c := startFakes(t, patient(), stale, succeeds)
 	if r, err := c.Get(t.Context(), key, seen); err != nil || string(r.Values[0].Data) != "v" {
 		t.Errorf("if the second node has the write: %v, %v", r, err)

@@ -46,9 +46,44 @@ type (
 	QuorumError = store.QuorumError
 	// Outcome says whether a failed write may have been stored. See [store.Outcome].
 	Outcome = store.Outcome
+	// Got is the result of GetMany for one key: Key, Result and Err. See [store.Got].
+	Got = store.Got
+	// Item is one write of PutMany or DeleteMany: Key, Value and Context. See [store.Item].
+	Item = store.Item
+	// Wrote is the result of PutMany or DeleteMany for one item: Key, Context and Err. See [store.Wrote].
+	Wrote = store.Wrote
+	// RowStore is a Store with collections. See [store.RowStore].
+	RowStore = store.RowStore
+	// Collection has rows, which are read in order and can be watched. See [store.Collection].
+	Collection = store.Collection
+	// Range says which rows are read. See [store.Range].
+	Range = store.Range
+	// Event is one step of a watch. See [store.Event].
+	Event = store.Event
+	// EventKind says what an Event means. See [store.EventKind].
+	EventKind = store.EventKind
+	// Session reads its own writes and never goes back in time, whichever nodes answer. It has the methods Get, Put,
+	// Delete, Update, Counter, Set, Map, Forget, Collection and ForgetRows. See [store.Session].
+	Session = store.Session
+	// Resolver merges the siblings of a key to one value. See [store.Resolver].
+	Resolver = store.Resolver
 )
 
-var _ GuardedStore = (*Client)(nil)
+var (
+	_ GuardedStore = (*Client)(nil)
+	_ RowStore     = (*Client)(nil)
+)
+
+// The kinds of events.
+const (
+	EventReset       = store.EventReset       // drop all rows; a list of the present ones follows
+	EventRow         = store.EventRow         // the state of a row
+	EventDeleted     = store.EventDeleted     // a row was deleted or has expired
+	EventListed      = store.EventListed      // the list after a reset is complete; needs WithProgress
+	EventProgress    = store.EventProgress    // the cursor has advanced; needs WithProgress
+	EventCurrent     = store.EventCurrent     // the watch has caught up
+	EventUnavailable = store.EventUnavailable // no owner has answered, and the watch tries again
+)
 
 // The results of VectorClock.Compare.
 const (
@@ -85,3 +120,15 @@ func IsTemporary(err error) bool { return store.IsTemporary(err) }
 
 // IsRetryable reports whether an error is temporary, and repeating the call does no harm. See [store.IsRetryable].
 func IsRetryable(err error) bool { return store.IsRetryable(err) }
+
+// Modify returns a function for [Client.Update] that merges the siblings with resolve, and passes the result to change.
+// See [store.Modify].
+func Modify(resolve Resolver, change func(value []byte) ([]byte, error)) func(siblings []Version) ([]byte, error) {
+	return store.Modify(resolve, change)
+}
+
+// LastWriteWins is a [Resolver] that keeps the latest value and drops the others. See [store.LastWriteWins].
+func LastWriteWins(siblings []Version) ([]byte, error) { return store.LastWriteWins(siblings) }
+
+// Union returns a [Resolver] for values that are sets, whose elements are separated by separator. See [store.Union].
+func Union(separator string) Resolver { return store.Union(separator) }

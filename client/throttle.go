@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const (
@@ -65,13 +66,13 @@ func (t *throttle) age(now time.Duration) {
 }
 
 // throttledReply returns the reply to a request that the throttle refused.
-func throttledReply(o op) *dynamov1.Reply {
+func throttledReply(o core.Op) *dynamov1.Reply {
 	f := &dynamov1.Failure{
 		Reason: dynamov1.Reason_REASON_OVERLOADED,
 		Message: "the node has refused most recent requests, so the client sends it only about twice as many as it accepts; " +
 			"retry with exponential backoff",
 	}
-	if o.writes() {
+	if o.IsWrite() {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	}
 	return &dynamov1.Reply{Result: &dynamov1.Reply_Failure{Failure: f}}

@@ -1,9 +1,29 @@
 package client
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // Watches and reads that wait have their own connection to each node, their own throttle and their own retry budget. So their
 // number, their events and their failures do not delay other requests.
+
+// watchWait is for how long a node may delay the reply to a watch: 5 s without a change, and the time to give up one owner. If
+// it needs longer, another node may be closer to the owners that answer.
+const watchWait = 8 * time.Second
+
+// waits returns for how long a node may delay the reply to a request on purpose.
+func (r *request) waits() time.Duration {
+	switch {
+	case r.Op == core.OpWatch:
+		return watchWait
+	case r.Wait != nil:
+		return r.Wait.For
+	}
+	return 0
+}
 
 // isWaiter reports whether the request is a watch or a read that waits.
 func (r *request) isWaiter() bool { return r.waits() > 0 }

@@ -3,8 +3,8 @@ package store
 import (
 	"fmt"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Ordering is the result of comparing two clocks.
@@ -39,7 +39,7 @@ type VectorClock struct{ clockBox }
 
 // Compare compares v with o. The clocks of siblings are Concurrent.
 func (v VectorClock) Compare(o VectorClock) Ordering {
-	switch opaque.Content(v.clockBox).Compare(opaque.Content(o.clockBox)) {
+	switch box.Content(v.clockBox).Compare(box.Content(o.clockBox)) {
 	case version.Before:
 		return Before
 	case version.After:
@@ -55,7 +55,7 @@ func (v VectorClock) Compare(o VectorClock) Ordering {
 // node takes a new epoch after each restart. The counter is the number of writes of the key by
 // this actor, unless the clock misses some. The caller may change the map.
 func (v VectorClock) Counters() map[string]uint64 {
-	clock := opaque.Content(v.clockBox)
+	clock := box.Content(v.clockBox)
 	out := make(map[string]uint64, clock.Len())
 	for _, d := range clock.Vector() {
 		out[d.Actor.String()] = d.Counter
@@ -67,4 +67,4 @@ func (v VectorClock) Counters() map[string]uint64 {
 }
 
 // String returns the clock as readable text.
-func (v VectorClock) String() string { return opaque.Content(v.clockBox).String() }
+func (v VectorClock) String() string { return box.Content(v.clockBox).String() }

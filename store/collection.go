@@ -5,8 +5,9 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // RowStore is a [Store] with collections. A *dynamo.Node and a *client.Client implement it.
@@ -32,7 +33,6 @@ type Collection struct{ collectionBox }
 
 // rowSource is a node or a client. Its methods for keys take the sort key of a row, if the options name a collection.
 type rowSource interface {
-	Store
 	Expiry(key string, options ...Option) *Expiry
 	// NextEvents returns the events after a cursor, and the cursor after them. With wait it waits a few seconds for a change.
 	NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []Option) (events []Event, next string, err error)
@@ -50,22 +50,22 @@ type rowValues interface {
 	RangePage(ctx context.Context, r Range, cursor string, options []Option) (rows []Entry, next string, err error)
 }
 
-func (c *Collection) source() rowSource { return opaque.Content(c.collectionBox).Source }
-func (c *Collection) values() rowValues { return opaque.Content(c.collectionBox).Values }
+func (c *Collection) source() rowSource { return box.Content(c.collectionBox).Source }
+func (c *Collection) values() rowValues { return box.Content(c.collectionBox).Values }
 
 // Get reads a row, like [Store.Get].
 func (c *Collection) Get(ctx context.Context, row string, options ...Option) (*GetResult, error) {
-	return c.values().Get(ctx, row, c.withFor(opaque.Get, options)...)
+	return c.values().Get(ctx, row, c.withFor(core.OpGet, options)...)
 }
 
 // Put stores a value in a row, like [Store.Put].
 func (c *Collection) Put(ctx context.Context, row string, value []byte, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Put(ctx, row, value, seen, c.withFor(opaque.Write, options)...)
+	return c.values().Put(ctx, row, value, seen, c.withFor(core.OpPut, options)...)
 }
 
 // Delete deletes values of a row, like [Store.Delete].
 func (c *Collection) Delete(ctx context.Context, row string, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Delete(ctx, row, seen, c.withFor(opaque.Delete, options)...)
+	return c.values().Delete(ctx, row, seen, c.withFor(core.OpDelete, options)...)
 }
 
 // Update reads a row, calls change with all siblings, and writes the result in their place, like Update of a node or client.
@@ -76,12 +76,12 @@ func (c *Collection) Update(ctx context.Context, row string, change func(sibling
 // PutMany writes many rows, like PutMany of a node or client. The key of an item is its sort key. Each write succeeds or
 // fails by itself, and nothing is written unless you iterate over the results.
 func (c *Collection) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().PutMany(ctx, items, c.withFor(opaque.Write, options)...)
+	return c.values().PutMany(ctx, items, c.withFor(core.OpPut, options)...)
 }
 
 // DeleteMany is [Collection.PutMany] for deletes.
 func (c *Collection) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().DeleteMany(ctx, items, c.withFor(opaque.Delete, options)...)
+	return c.values().DeleteMany(ctx, items, c.withFor(core.OpDelete, options)...)
 }
 
 // Counter returns a row as a counter, like [Store.Counter].
@@ -142,7 +142,7 @@ func (c *Collection) Range(ctx context.Context, r Range, options ...Option) iter
 					continue
 				}
 				if i < len(rows)-1 {
-					next = contract.EncodeCursor([]byte(row.Key), contract.RangeScope(opaque.Open(c).Name, r.Reverse))
+					next = contract.EncodeCursor([]byte(row.Key), contract.RangeScope(box.Open(c).Name, r.Reverse))
 				}
 				*cursor = next
 				return

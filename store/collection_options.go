@@ -4,20 +4,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // with returns the options of a range or a watch.
-func (c *Collection) with(ofCall []Option) []Option { return c.withFor(opaque.ListValues, ofCall) }
+func (c *Collection) with(ofCall []Option) []Option { return c.withFor(core.OpRange, ofCall) }
 
-// withFor returns the options of one kind of request.
-func (c *Collection) withFor(op opaque.Op, ofCall []Option) []Option {
+// withFor returns the options of one operation.
+func (c *Collection) withFor(op core.Op, ofCall []Option) []Option {
 	return c.withOnly(func(o *options) { o.KeepFor(op) }, ofCall)
 }
 
 // withOnly returns the options of the collection that a filter leaves, and then all those of a call.
 func (c *Collection) withOnly(filter Option, ofCall []Option) []Option {
-	content, ofCall := opaque.Open(c), slices.Clone(ofCall)
+	content, ofCall := box.Open(c), slices.Clone(ofCall)
 	return []Option{func(o *options) {
 		for _, option := range content.Options {
 			option(o)
@@ -38,7 +39,7 @@ func (c *Collection) withOnly(filter Option, ofCall []Option) []Option {
 }
 
 // forTyped removes the options about siblings, which counters, sets, maps and expiries do not have.
-func forTyped(o *options) { o.Overwrite, o.Latest = false, false }
+func forTyped(o *options) { o.KeepFor(core.OpGetFields) }
 
 // withoutOverwrite is for writes that have the context of their own read.
 func withoutOverwrite(o *options) { o.Overwrite = false }

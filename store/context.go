@@ -3,8 +3,8 @@ package store
 import (
 	"fmt"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Context covers the values of a key that a client has seen. Reads and writes return it. A
@@ -18,7 +18,7 @@ func (c *Context) Token() string {
 	if c == nil {
 		return ""
 	}
-	return opaque.Content(c.contextBox).Token()
+	return box.Content(c.contextBox).Token()
 }
 
 // String returns the token.
@@ -35,6 +35,6 @@ func ParseContext(token string) (*Context, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidContext, err)
 	}
 	out := new(Context)
-	*opaque.Open(out) = c
+	*box.Open(out) = c
 	return out, nil
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Expiry reads and changes when a key of any type expires, and leaves its content as it is. Its calls fail with
@@ -16,7 +17,7 @@ type Expiry struct{ expiryBox }
 
 // Time returns when the key expires, or the zero time if it never does.
 func (e *Expiry) Time(ctx context.Context) (time.Time, error) {
-	at, _, err := opaque.Content(e.expiryBox).Expiry(ctx)
+	at, _, err := box.Content(e.expiryBox).Expiry(ctx)
 	if at == 0 {
 		return time.Time{}, err
 	}
@@ -25,7 +26,7 @@ func (e *Expiry) Time(ctx context.Context) (time.Time, error) {
 
 // TTL returns the time until the key expires, or 0 if it never does.
 func (e *Expiry) TTL(ctx context.Context) (time.Duration, error) {
-	_, left, err := opaque.Content(e.expiryBox).Expiry(ctx)
+	_, left, err := box.Content(e.expiryBox).Expiry(ctx)
 	return left, err
 }
 
@@ -43,27 +44,22 @@ func (e *Expiry) set(ctx context.Context, lifetime Option) error {
 	if lifetime(&o); o.Err != nil {
 		return &Error{Op: "update", Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: o.Err.Error()}
 	}
-	return opaque.Content(e.expiryBox).SetExpiry(ctx, o.Lifetime)
+	return box.Content(e.expiryBox).SetExpiry(ctx, o.Lifetime)
 }
 
 // Expiry returns the expiry of the key, which may also be a set or a hash of a Redis client. It sends no request. Each
 // change of the expiry gives the key a new version.
 func (g *Guarded) Expiry() *Expiry {
 	e := new(Expiry)
-	*opaque.Open(e) = guardedExpiry{g}
+	*box.Open(e) = guardedExpiry{g}
 	return e
 }
 
-// guardedExpiry implements opaque.Expiry.
+// guardedExpiry implements request.Expiry.
 type guardedExpiry struct{ key *Guarded }
 
 func (e guardedExpiry) Expiry(ctx context.Context) (at int64, left time.Duration, err error) {
-	q, err := e.key.request(opaque.GuardedGet, nil)
-	if err != nil {
-		return 0, 0, err
-	}
-	q.Op = opaque.GuardedGetExpiry
-	r, err := e.key.do(ctx, &q)
+	r, err := e.key.do(ctx, e.key.request(core.OpGuardedGetExpiry, nil))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -71,10 +67,8 @@ func (e guardedExpiry) Expiry(ctx context.Context) (at int64, left time.Duration
 }
 
 func (e guardedExpiry) SetExpiry(ctx context.Context, l contract.Lifetime) error {
-	q, err := e.key.request(opaque.GuardedSetExpiry, nil)
-	if err == nil {
-		q.Lifetime = l
-		_, err = e.key.do(ctx, &q)
-	}
+	q := e.key.request(core.OpGuardedSetExpiry, nil)
+	q.Lifetime = l
+	_, err := e.key.do(ctx, q)
 	return err
 }

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // GuardedStore is a [Store] with guarded keys. A *dynamo.Node and a *client.Client implement it.
@@ -57,22 +58,13 @@ var (
 // errChange is the kind of an error that the function of Change has returned.
 var errChange = errors.New("the change function failed")
 
-// The operations in errors.
-const (
-	opGuardedGet   = "guarded_get"
-	opGuardedWrite = "guarded_write"
-)
-
 // Get reads the key. The error is [ErrKeyNotFound] if it does not exist, and [ErrWrongType] if a Redis client has made
 // it a set or a hash.
 func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, error) {
-	q, err := g.request(opaque.GuardedGet, options)
-	if err != nil {
-		return GuardedValue{}, err
-	}
-	r, err := g.do(ctx, &q)
+	q := g.request(core.OpGuardedGet, options)
+	r, err := g.do(ctx, q)
 	if err == nil && r.Version == 0 {
-		err = &Error{Op: opGuardedGet, Kind: ErrKeyNotFound, RequestID: q.RequestID}
+		err = &Error{Op: q.Op.String(), Kind: ErrKeyNotFound, RequestID: q.RequestID}
 	}
 	if err != nil {
 		return GuardedValue{}, err
@@ -83,31 +75,27 @@ func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, err
 // Wait reads the key when it no longer has a version, or else after a time of at most a minute. The version 0 stands for a key
 // that does not exist, and so does the zero result. A node of an older release does not wait.
 func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, options ...Option) (GuardedValue, error) {
-	q, err := g.request(opaque.GuardedGet, append(slices.Clip(options), rejecting(contract.CheckWait(most))))
-	if err != nil {
-		return GuardedValue{}, err
-	}
-	q.Wait = &opaque.Wait{For: most, Tag: version}
-	r, err := g.do(ctx, &q)
+	q := g.request(core.OpGuardedGet, options)
+	q.Reject(contract.CheckWait(most))
+	q.Wait = &request.Wait{For: most, Tag: version}
+	r, err := g.do(ctx, q)
 	if err != nil {
 		return GuardedValue{}, err
 	}
 	return guardedValueOf(r), nil
 }
 
-func rejecting(err error) Option { return func(o *options) { o.Reject(err) } }
-
 // Put stores a value of at most 1 MiB and returns its version. With [IfMissing], [IfExists] or [IfVersion] it fails with
 // [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value expires only
 // with [WithTTL] or [WithExpires].
 func (g *Guarded) Put(ctx context.Context, value []byte, options ...Option) (version uint64, err error) {
-	return g.write(ctx, opaque.GuardedPut, value, options)
+	return g.write(ctx, core.OpGuardedWrite, value, options)
 }
 
 // Delete deletes the key and returns the version of the delete. It takes the same conditions as [Guarded.Put]. Without
 // one it is no error if the key does not exist.
 func (g *Guarded) Delete(ctx context.Context, options ...Option) (version uint64, err error) {
-	return g.write(ctx, opaque.GuardedDelete, nil, options)
+	return g.write(ctx, core.OpGuardedDelete, nil, options)
 }
 
 // Change reads the key, calls change, and stores its result if the key is still unchanged. If another write has come
@@ -119,31 +107,32 @@ func (g *Guarded) Delete(ctx context.Context, options ...Option) (version uint64
 //
 // The new value expires only with [WithTTL], [WithExpires] or [KeepExpiry]. [WithTimeout] applies to each request.
 func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]byte, error), options ...Option) (version uint64, err error) {
-	o := g.options(opaque.GuardedPut, options)
-	if o.If.Kind != opaque.Always {
+	o := g.request(core.OpGuardedWrite, options)
+	keepExpiry := o.KeepExpiry
+	o.KeepExpiry = false // the requests do not take it
+	if o.If.Kind != core.Always {
 		o.Reject(errors.New("conditions are not allowed for Change, which writes if the key has the version that it has read"))
 	}
-	if err := checkKeyOptions(o); err != nil {
-		return 0, refusedGuarded(opaque.GuardedPut, o, err)
+	if err := o.Check(); err != nil {
+		return 0, &Error{Op: o.Op.String(), Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: err.Error(), RequestID: o.RequestID}
 	}
-	var present *opaque.GuardedResult // nil: not known
+	var present *request.State // nil: not known
 	for losses := uint32(0); ; losses++ {
 		if present == nil {
-			read := requestOf(opaque.GuardedGet, o)
-			if present, err = g.do(ctx, &read); err != nil {
+			if present, err = g.do(ctx, requestOf(core.OpGuardedGet, o)); err != nil {
 				return 0, notWritten(err)
 			}
 		}
 		old := guardedValueOf(present)
-		q, err := changeOf(old, change, o)
+		q, err := changeOf(old, change, o, keepExpiry)
 		if errors.Is(err, ErrUnchanged) {
 			return old.Version, nil
 		}
 		if err != nil {
-			return 0, &Error{Op: opGuardedWrite, Kind: errChange, Outcome: NotWritten, Detail: err.Error(), Cause: err}
+			return 0, &Error{Op: core.OpGuardedWrite.String(), Kind: errChange, Outcome: NotWritten, Detail: err.Error(), Cause: err}
 		}
 		q.Losses = losses
-		if present, err = g.do(ctx, &q); err == nil {
+		if present, err = g.do(ctx, q); err == nil {
 			return present.Version, nil
 		}
 		if !errors.Is(err, ErrConditionFailed) {
@@ -157,7 +146,7 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 
 // changeEnded returns the error of a change that has lost until its context has ended.
 func changeEnded(ctx context.Context) error {
-	e := &Error{Op: opGuardedWrite, Kind: ErrTimeout, Outcome: NotWritten, Detail: "other writes have won each time", Cause: ctx.Err()}
+	e := &Error{Op: core.OpGuardedWrite.String(), Kind: ErrTimeout, Outcome: NotWritten, Detail: "other writes have won each time", Cause: ctx.Err()}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		e.Kind = context.Canceled
 	}
@@ -165,17 +154,17 @@ func changeEnded(ctx context.Context) error {
 }
 
 // changeOf calls the function of Change, and returns the write of its result or its error.
-func changeOf(old GuardedValue, change func(GuardedValue) ([]byte, error), o *options) (q opaque.GuardedRequest, err error) {
+func changeOf(old GuardedValue, change func(GuardedValue) ([]byte, error), o *options, keepExpiry bool) (q *options, err error) {
 	value, err := change(old)
 	switch {
 	case errors.Is(err, ErrDelete):
-		q = requestOf(opaque.GuardedDelete, o)
+		q = requestOf(core.OpGuardedDelete, o)
 	case err != nil:
-		return q, err
+		return nil, err
 	default:
-		q = requestOf(opaque.GuardedPut, o)
+		q = requestOf(core.OpGuardedWrite, o)
 		q.Value = value
-		if o.KeepExpiry && old.Exists() {
+		if keepExpiry && old.Exists() {
 			q.Lifetime = contract.Lifetime{Expires: old.Expires}
 		}
 	}
@@ -191,47 +180,25 @@ func notWritten(err error) error {
 	return err
 }
 
-func (g *Guarded) write(ctx context.Context, op opaque.GuardedOp, value []byte, options []Option) (uint64, error) {
-	q, err := g.request(op, options)
-	if err != nil {
-		return 0, err
-	}
+func (g *Guarded) write(ctx context.Context, op core.Op, value []byte, options []Option) (uint64, error) {
+	q := g.request(op, options)
 	q.Value = value
-	r, err := g.do(ctx, &q)
+	r, err := g.do(ctx, q)
 	if err != nil {
 		return 0, err
 	}
 	return r.Version, nil
 }
 
-func (g *Guarded) do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.GuardedResult, error) {
-	return opaque.Content(g.guardedBox).Key.Do(ctx, q)
+func (g *Guarded) do(ctx context.Context, q *options) (*request.State, error) {
+	return box.Content(g.guardedBox).Key.Do(ctx, q)
 }
 
-// request returns a single request, or the error of an option that does not fit it.
-func (g *Guarded) request(op opaque.GuardedOp, options []Option) (opaque.GuardedRequest, error) {
-	o := g.options(op, options)
-	switch {
-	case o.KeepExpiry:
-		o.Reject(errors.New("KeepExpiry is only allowed as an option of a call of Change"))
-	case op == opaque.GuardedGet && o.If.Kind != opaque.Always:
-		o.Reject(errors.New("conditions are only allowed for writes"))
-	case op != opaque.GuardedPut && o.Lifetime != contract.Lifetime{}:
-		o.Reject(errors.New("WithTTL and WithExpires are only allowed for puts"))
-	}
-	if err := checkKeyOptions(o); err != nil {
-		return opaque.GuardedRequest{}, refusedGuarded(op, o, err)
-	}
-	return requestOf(op, o), nil
-}
-
-// options applies the options of the key, and then those of a call. A lifetime of the call replaces that of the key.
-func (g *Guarded) options(op opaque.GuardedOp, ofCall []Option) *options {
-	o := new(options)
-	for _, option := range opaque.Content(g.guardedBox).Options {
-		option(o)
-	}
-	if o.If.Kind != opaque.Always {
+// request applies the options of the key, and then those of a call. A lifetime of the call replaces that of the key.
+func (g *Guarded) request(op core.Op, ofCall []Option) *options {
+	o := applied(box.Content(g.guardedBox).Options)
+	o.Op = op
+	if o.If.Kind != core.Always {
 		o.Reject(errors.New("a condition belongs to a single write; pass it to Put or Delete"))
 	}
 	ofKey := o.Lifetime
@@ -239,38 +206,24 @@ func (g *Guarded) options(op opaque.GuardedOp, ofCall []Option) *options {
 	for _, option := range ofCall {
 		option(o)
 	}
-	if op == opaque.GuardedPut && o.Lifetime == (contract.Lifetime{}) {
+	if op == core.OpGuardedWrite && o.Lifetime == (contract.Lifetime{}) {
 		o.Lifetime = ofKey
+	}
+	if o.Wait != nil {
+		o.Reject(errors.New("WaitWhile does not apply to guarded keys; use Guarded.Wait"))
 	}
 	return o
 }
 
-// checkKeyOptions returns an error if an option fits no request for a guarded key.
-func checkKeyOptions(o *options) error {
-	if o.Cursor != nil {
-		o.Reject(errors.New("WithCursor is only allowed for lists of keys"))
-	}
-	return o.CheckGuarded()
+// requestOf returns one of the requests of a call that makes several, with the options of that call.
+func requestOf(op core.Op, ofCall *options) *options {
+	q := *ofCall
+	q.Op = op
+	q.KeepFor(op)
+	return &q
 }
 
-func requestOf(op opaque.GuardedOp, o *options) opaque.GuardedRequest {
-	q := opaque.GuardedRequest{Op: op, Database: o.Database, If: o.If, Timeout: o.Timeout, RequestID: o.RequestID}
-	if op == opaque.GuardedPut {
-		q.Lifetime = o.Lifetime
-	}
-	return q
-}
-
-// refusedGuarded returns the error of a request whose options are invalid.
-func refusedGuarded(op opaque.GuardedOp, o *options, err error) error {
-	e := &Error{Op: opGuardedGet, Kind: ErrInvalidRequest, Detail: err.Error(), RequestID: o.RequestID}
-	if op != opaque.GuardedGet {
-		e.Op, e.Outcome = opGuardedWrite, NotWritten
-	}
-	return e
-}
-
-func guardedValueOf(r *opaque.GuardedResult) GuardedValue {
+func guardedValueOf(r *request.State) GuardedValue {
 	v := GuardedValue{Data: r.Data, Version: r.Version}
 	if v.Exists() && v.Data == nil {
 		v.Data = []byte{}

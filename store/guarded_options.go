@@ -4,29 +4,30 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // IfMissing makes the write of a guarded key succeed only if the key does not exist.
-func IfMissing() Option { return withCondition(opaque.Condition{Kind: opaque.IfMissing}) }
+func IfMissing() Option { return withCondition(request.Condition{Kind: core.IfMissing}) }
 
 // IfExists makes the write of a guarded key succeed only if the key exists.
-func IfExists() Option { return withCondition(opaque.Condition{Kind: opaque.IfExists}) }
+func IfExists() Option { return withCondition(request.Condition{Kind: core.IfExists}) }
 
 // IfVersion makes the write of a guarded key succeed only if the key has this version. A key that does not exist has
 // the version 0.
 func IfVersion(version uint64) Option { return withCondition(ifVersion(version)) }
 
-func ifVersion(version uint64) opaque.Condition {
+func ifVersion(version uint64) request.Condition {
 	if version == 0 {
-		return opaque.Condition{Kind: opaque.IfMissing}
+		return request.Condition{Kind: core.IfMissing}
 	}
-	return opaque.Condition{Kind: opaque.IfVersion, Version: version}
+	return request.Condition{Kind: core.IfVersion, Version: version}
 }
 
-func withCondition(c opaque.Condition) Option {
+func withCondition(c request.Condition) Option {
 	return func(o *options) {
-		if o.If.Kind != opaque.Always {
+		if o.If.Kind != core.Always {
 			o.Reject(errors.New("the write has two conditions; use one of IfMissing, IfExists and IfVersion"))
 		}
 		o.If = c
@@ -37,8 +38,8 @@ func withCondition(c opaque.Condition) Option {
 // those that a Redis client sees in the database with this number.
 func WithDatabase(n int) Option {
 	return func(o *options) {
-		if n < 1 || n > opaque.MaxDatabase {
-			o.Reject(fmt.Errorf("the database is %d; guarded keys are in the databases 1 to %d", n, opaque.MaxDatabase))
+		if n < 1 || n > core.MaxDatabase {
+			o.Reject(fmt.Errorf("the database is %d; guarded keys are in the databases 1 to %d", n, core.MaxDatabase))
 		}
 		o.Database = uint8(n)
 	}

@@ -7,34 +7,39 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
 // answer is what a scripted key returns for one request.
 type answer struct {
-	result *opaque.GuardedResult
+	result *request.State
 	err    error
 }
 
-// scripted is a guarded key that gives its answers in turn, and records the requests.
+// scripted is a sender that gives its answers in turn, and records the requests.
 type scripted struct {
 	answers []answer
-	asked   []opaque.GuardedRequest
+	asked   []calls.Request
 }
 
-func (s *scripted) Do(_ context.Context, q *opaque.GuardedRequest) (*opaque.GuardedResult, error) {
+func (s *scripted) Send(_ context.Context, q *calls.Request) (calls.Result, error) {
 	a := s.answers[len(s.asked)]
 	s.asked = append(s.asked, *q)
-	return a.result, a.err
+	return calls.Result{State: a.result}, a.err
 }
 
 func (*scripted) Closed() <-chan struct{} { return nil }
 
+// guardedKey returns a guarded key whose requests go to a sender.
+func guardedKey(to calls.Sender, options ...store.Option) *store.Guarded {
+	return calls.New(to, time.Second, time.Second).Guarded("k", options...)
+}
+
 func has(version uint64, data string) answer {
-	return answer{result: &opaque.GuardedResult{Version: version, Data: []byte(data)}}
+	return answer{result: &request.State{Version: version, Data: []byte(data)}}
 }
 
 // lost returns the answer to a write that has lost against a value.
@@ -47,19 +52,19 @@ func appendX(old store.GuardedValue) ([]byte, error) { return append(old.Data, '
 // After a loss Change goes on with the value in the answer. It reads the key only if the answer has none.
 func TestChangeUntilItWins(t *testing.T) {
 	key := &scripted{answers: []answer{has(0, ""), lost(has(5, "a")), lost(answer{}), has(7, "b"), has(9, "")}}
-	if version, err := wrap.Guarded(key, nil).Change(t.Context(), appendX); version != 9 || err != nil {
+	if version, err := guardedKey(key).Change(t.Context(), appendX); version != 9 || err != nil {
 		t.Fatalf("version %d, %v", version, err)
 	}
 	for i, want := range map[int]struct {
 		value  string
-		cond   opaque.Condition
+		cond   request.Condition
 		losses uint32
 	}{
-		1: {"x", opaque.Condition{Kind: opaque.IfMissing}, 0},
-		2: {"ax", opaque.Condition{Kind: opaque.IfVersion, Version: 5}, 1},
-		4: {"bx", opaque.Condition{Kind: opaque.IfVersion, Version: 7}, 2},
+		1: {"x", request.Condition{Kind: core.IfMissing}, 0},
+		2: {"ax", request.Condition{Kind: core.IfVersion, Version: 5}, 1},
+		4: {"bx", request.Condition{Kind: core.IfVersion, Version: 7}, 2},
 	} {
-		if q := key.asked[i]; q.Op != opaque.GuardedPut || string(q.Value) != want.value || q.If != want.cond || q.Losses != want.losses || !q.Present {
+		if q := key.asked[i]; q.Op != core.OpGuardedWrite || string(q.Value) != want.value || q.If != want.cond || q.Losses != want.losses || !q.Present {
 			t.Errorf("request %d is %+v; want %+v", i, q, want)
 		}
 	}
@@ -84,12 +89,12 @@ func TestChangeEnds(t *testing.T) {
 		},
 	} {
 		key := &scripted{answers: c.answers}
-		version, err := wrap.Guarded(key, nil).Change(t.Context(), func(store.GuardedValue) ([]byte, error) { return nil, c.returns })
+		version, err := guardedKey(key).Change(t.Context(), func(store.GuardedValue) ([]byte, error) { return nil, c.returns })
 		e, failed := errors.AsType[*store.Error](err)
 		if version != c.version || !errors.Is(err, c.kind) || failed && e.Outcome != c.outcome || len(key.asked) != len(c.answers) {
 			t.Errorf("%s: version %d, %v after %d requests", name, version, err, len(key.asked))
 		}
-		if last := key.asked[len(key.asked)-1]; (last.Op == opaque.GuardedDelete) != (name == "deleted") {
+		if last := key.asked[len(key.asked)-1]; (last.Op == core.OpGuardedDelete) != (name == "deleted") {
 			t.Errorf("%s: the last request is %+v", name, last)
 		}
 	}
@@ -99,7 +104,7 @@ func TestChangeEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	key := &scripted{answers: []answer{has(5, "a"), lost(has(6, "b"))}}
-	_, err := wrap.Guarded(key, nil).Change(ctx, func(store.GuardedValue) ([]byte, error) {
+	_, err := guardedKey(key).Change(ctx, func(store.GuardedValue) ([]byte, error) {
 		cancel()
 		return nil, nil
 	})
@@ -111,9 +116,9 @@ func TestChangeEndsWithItsContext(t *testing.T) {
 // The lifetime of a key applies to its puts, unless the call has another one.
 func TestLifetimesOfGuardedKeys(t *testing.T) {
 	ctx, end := t.Context(), time.Date(2100, 1, 31, 0, 0, 0, 0, time.UTC)
-	ending := answer{result: &opaque.GuardedResult{Version: 5, Expires: end.UnixNano()}}
+	ending := answer{result: &request.State{Version: 5, Expires: end.UnixNano()}}
 	key := &scripted{answers: []answer{has(1, ""), has(2, ""), has(3, ""), has(0, ""), lost(ending), has(6, "")}}
-	g := wrap.Guarded(key, []store.Option{store.WithTTL(time.Minute), store.WithDatabase(3)})
+	g := guardedKey(key, store.WithTTL(time.Minute), store.WithDatabase(3))
 	_, withTTL := g.Put(ctx, nil)
 	_, withEnd := g.Put(ctx, nil, store.WithExpires(end))
 	_, deleted := g.Delete(ctx)
@@ -130,38 +135,24 @@ func TestLifetimesOfGuardedKeys(t *testing.T) {
 }
 
 func TestRefusedOptionsOfGuardedKeys(t *testing.T) {
-	ctx, g := t.Context(), wrap.Guarded(new(scripted), nil)
+	ctx, g := t.Context(), guardedKey(new(scripted))
 	errOf := func(_ any, err error) error { return err }
 	for text, err := range map[string]error{
 		"a majority of the owners decides":  errOf(g.Put(ctx, nil, store.WithW(1))),
 		"have no siblings":                  errOf(g.Put(ctx, nil, store.Overwrite())),
 		"WithIdempotencyKey does not apply": errOf(g.Delete(ctx, store.WithIdempotencyKey("a"))),
 		"two conditions":                    errOf(g.Put(ctx, nil, store.IfExists(), store.IfVersion(2))),
-		"only allowed for writes":           errOf(g.Get(ctx, store.IfMissing())),
+		"only in a Put or Delete":           errOf(g.Get(ctx, store.IfMissing())),
 		"only allowed for puts":             errOf(g.Delete(ctx, store.WithTTL(time.Second))),
 		"the database is 0":                 errOf(g.Get(ctx, store.WithDatabase(0))),
 		"the database is 257":               errOf(g.Get(ctx, store.WithDatabase(257))),
 		"KeepExpiry is only allowed":        errOf(g.Put(ctx, nil, store.KeepExpiry())),
 		"WithCursor is only allowed":        errOf(g.Get(ctx, store.WithCursor(new(string)))),
 		"not allowed for Change":            errOf(g.Change(ctx, appendX, store.IfExists())),
-		"belongs to a single write":         errOf(wrap.Guarded(new(scripted), []store.Option{store.IfMissing()}).Put(ctx, nil)),
+		"belongs to a single write":         errOf(guardedKey(new(scripted), store.IfMissing()).Put(ctx, nil)),
 	} {
 		if !errors.Is(err, store.ErrInvalidRequest) || !strings.Contains(err.Error(), text) {
 			t.Errorf("%v; want %q", err, text)
 		}
-	}
-}
-
-// The embedded node converts conditions by their numbers.
-func TestGuardedNumbersAreThoseOfTheNode(t *testing.T) {
-	for own, node := range map[opaque.ConditionKind]core.Condition{
-		opaque.Always: core.Always, opaque.IfMissing: core.IfMissing, opaque.IfExists: core.IfExists, opaque.IfVersion: core.IfVersion,
-	} {
-		if core.Condition(own) != node {
-			t.Errorf("the condition %d is %d in the node", own, node)
-		}
-	}
-	if opaque.MaxDatabase != core.MaxDatabase {
-		t.Errorf("the highest database is %d, and %d in the node", opaque.MaxDatabase, core.MaxDatabase)
 	}
 }

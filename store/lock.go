@@ -7,7 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // The TTL of a lock.
@@ -101,7 +102,7 @@ func (g *Guarded) lock(ctx context.Context, wait bool, options []Option, now fun
 	l.ctx, l.end = lockContext{held, l}, end
 	l.unlock = sync.OnceValue(func() error { return l.release(held) })
 	l.running.Go(func() { l.renew(held, sent) })
-	l.running.Go(func() { l.watch(opaque.Content(g.guardedBox).Key.Closed()) })
+	l.running.Go(func() { l.watch(box.Content(g.guardedBox).Key.Closed()) })
 	return l, nil
 }
 
@@ -166,7 +167,7 @@ func (l *Lock) renew(ctx context.Context, sent instant) {
 
 // renewOnce sends one request of a renewal that has begun at sent, and reports whether the lock is renewed.
 func (l *Lock) renewOnce(ctx context.Context, sent instant) bool {
-	err := l.claim.write(ctx, opaque.GuardedPut)
+	err := l.claim.write(ctx, core.OpGuardedWrite)
 	if errors.Is(err, ErrConditionFailed) {
 		if l.claim.version == 0 {
 			l.setGone()

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // claim sends the requests of one call of Lock. No other claim has its value. So the key shows whether a write with an
@@ -32,16 +33,16 @@ type claim struct {
 }
 
 func newClaim(g *Guarded, options []Option) (*claim, error) {
-	o := g.options(opaque.GuardedPut, options)
+	o := g.request(core.OpGuardedWrite, options)
 	o.Lifetime.TTL = cmp.Or(o.Lifetime.TTL, DefaultLockTTL)
 	switch {
-	case o.If.Kind != opaque.Always || o.KeepExpiry || !o.Lifetime.Expires.IsZero():
+	case o.If.Kind != core.Always || o.KeepExpiry || !o.Lifetime.Expires.IsZero():
 		o.Reject(errors.New("conditions, KeepExpiry and WithExpires are not allowed for a lock"))
 	case o.Lifetime.TTL < MinLockTTL:
 		o.Reject(fmt.Errorf("the ttl is %v; that of a lock must be at least %v", o.Lifetime.TTL, MinLockTTL))
 	}
 	host, _ := os.Hostname() // only for people
-	return &claim{key: g, options: o, value: fmt.Appendf(nil, "%s pid %d %s", host, os.Getpid(), cryptorand.Text())}, checkKeyOptions(o)
+	return &claim{key: g, options: o, value: fmt.Appendf(nil, "%s pid %d %s", host, os.Getpid(), cryptorand.Text())}, o.Check()
 }
 
 // acquire takes the lock, and returns the time before its successful write.
@@ -76,9 +77,9 @@ func (c *claim) acquire(ctx context.Context, wait bool, now func() instant) (sen
 func (c *claim) await(ctx context.Context, locked bool, pause time.Duration) bool {
 	began := time.Now()
 	if locked {
-		q := requestOf(opaque.GuardedGet, c.options)
-		q.Wait = &opaque.Wait{For: lockWait, Tag: c.held}
-		if r, err := c.key.do(ctx, &q); err == nil && r.Version != c.held {
+		q := requestOf(core.OpGuardedGet, c.options)
+		q.Wait = &request.Wait{For: lockWait, Tag: c.held}
+		if r, err := c.key.do(ctx, q); err == nil && r.Version != c.held {
 			c.note(r)
 			return true
 		}
@@ -95,7 +96,7 @@ func (c *claim) take(ctx context.Context, now func() instant) (sent instant, err
 	}
 	for c.holder == "" { // a value of an earlier write is written again, because its age is not known
 		sent = now()
-		if err = c.write(ctx, opaque.GuardedPut); errors.Is(err, ErrConditionFailed) {
+		if err = c.write(ctx, core.OpGuardedWrite); errors.Is(err, ErrConditionFailed) {
 			continue
 		}
 		if took := now().since(sent); err == nil && took > c.options.Lifetime.TTL/2 {
@@ -110,7 +111,7 @@ func (c *claim) take(ctx context.Context, now func() instant) (sent instant, err
 func (c *claim) release(ctx context.Context) error {
 	c.possiblyWritten = false
 	for failures := 0; c.version != 0; {
-		switch err := c.write(ctx, opaque.GuardedDelete); {
+		switch err := c.write(ctx, core.OpGuardedDelete); {
 		case errors.Is(err, ErrConditionFailed):
 			if c.version == 0 && !c.possiblyWritten {
 				return c.lost(opUnlock)
@@ -126,17 +127,17 @@ func (c *claim) release(ctx context.Context) error {
 
 // write puts or deletes the claim's value if the key has c.version. After a success or ErrConditionFailed, the claim knows
 // what the key has.
-func (c *claim) write(ctx context.Context, op opaque.GuardedOp) error {
+func (c *claim) write(ctx context.Context, op core.Op) error {
 	q := requestOf(op, c.options)
 	// A write for a missing key is not hedged: a late copy could take the lock again after its release.
 	q.If, q.Present, q.Hedged = ifVersion(c.version), true, c.version != 0
-	if op == opaque.GuardedPut {
+	if op == core.OpGuardedWrite {
 		q.Value = c.value
 	}
-	r, err := c.do(ctx, &q)
+	r, err := c.do(ctx, q)
 	c.possiblyWritten = c.possiblyWritten || isUnknown(err)
 	switch {
-	case err == nil && op == opaque.GuardedPut:
+	case err == nil && op == core.OpGuardedWrite:
 		c.version = r.Version
 	case err == nil:
 		c.version = 0
@@ -150,8 +151,7 @@ func (c *claim) write(ctx context.Context, op opaque.GuardedOp) error {
 
 // read finds out what the key has.
 func (c *claim) read(ctx context.Context) error {
-	q := requestOf(opaque.GuardedGet, c.options)
-	r, err := c.do(ctx, &q)
+	r, err := c.do(ctx, requestOf(core.OpGuardedGet, c.options))
 	if err == nil {
 		c.note(r)
 	}
@@ -159,14 +159,14 @@ func (c *claim) read(ctx context.Context) error {
 }
 
 // do sends a request. Its time is limited, so that a renewal has a second try.
-func (c *claim) do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.GuardedResult, error) {
+func (c *claim) do(ctx context.Context, q *options) (*request.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.options.Lifetime.TTL/renewalShare)
 	defer cancel()
 	return c.key.do(ctx, q)
 }
 
 // note records what the key has.
-func (c *claim) note(r *opaque.GuardedResult) {
+func (c *claim) note(r *request.State) {
 	c.version, c.holder = 0, ""
 	if bytes.Equal(r.Data, c.value) {
 		c.version = r.Version

@@ -12,8 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -32,7 +33,7 @@ type register struct {
 	closed chan struct{}
 
 	mu      sync.Mutex // guards the fields below
-	value   opaque.GuardedResult
+	value   request.State
 	expires time.Time
 	latest  uint64  // version
 	faults  []fault // of the next requests
@@ -41,7 +42,7 @@ type register struct {
 
 func (r *register) Closed() <-chan struct{} { return r.closed }
 
-func (r *register) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.GuardedResult, error) {
+func (r *register) Send(ctx context.Context, q *calls.Request) (calls.Result, error) {
 	f, result, err := r.execute(q)
 	select {
 	case <-time.After(f.delay):
@@ -49,29 +50,29 @@ func (r *register) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.Gu
 		f.noAnswer = true
 	}
 	if f.noAnswer || f.dropped {
-		return nil, &store.Error{Kind: store.ErrTimeout, Outcome: store.Unknown}
+		return calls.Result{}, &store.Error{Kind: store.ErrTimeout, Outcome: store.Unknown}
 	}
-	return &result, err
+	return calls.Result{State: &result}, err
 }
 
-func (r *register) execute(q *opaque.GuardedRequest) (f fault, _ opaque.GuardedResult, _ error) {
+func (r *register) execute(q *calls.Request) (f fault, _ request.State, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if f = r.always; len(r.faults) > 0 {
 		f, r.faults = r.faults[0], r.faults[1:]
 	}
 	if !time.Now().Before(r.expires) {
-		r.value = opaque.GuardedResult{}
+		r.value = request.State{}
 	}
 	switch {
-	case f.dropped || q.Op == opaque.GuardedGet:
+	case f.dropped || q.Op == core.OpGuardedGet:
 		return f, r.value, nil
-	case q.If.Kind != opaque.Always && q.If.Version != r.value.Version:
+	case q.If.Kind != core.Always && q.If.Version != r.value.Version:
 		return f, r.value, &store.Error{Kind: store.ErrConditionFailed, Outcome: store.NotWritten}
 	}
 	r.latest++
-	r.value, r.expires = opaque.GuardedResult{Version: r.latest, Data: q.Value}, time.Now().Add(q.Lifetime.TTL)
-	return f, opaque.GuardedResult{Version: r.latest}, nil
+	r.value, r.expires = request.State{Version: r.latest, Data: q.Value}, time.Now().Add(q.Lifetime.TTL)
+	return f, request.State{Version: r.latest}, nil
 }
 
 // fail sets the faults of the next requests, and of all after them.
@@ -93,7 +94,7 @@ func withRegister(t *testing.T, test func(t *testing.T, r *register, key *store.
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		r := &register{closed: make(chan struct{})}
-		test(t, r, wrap.Guarded(r, nil))
+		test(t, r, guardedKey(r))
 	})
 }
 
@@ -277,7 +278,7 @@ func TestRefusedOptionsOfLocks(t *testing.T) {
 	for _, option := range []store.Option{
 		store.WithTTL(time.Millisecond), store.WithExpires(time.Now().Add(time.Hour)), store.IfMissing(), store.KeepExpiry(), store.WithW(1),
 	} {
-		_, err := wrap.Guarded(&scripted{}, nil).Lock(t.Context(), option)
+		_, err := guardedKey(new(scripted)).Lock(t.Context(), option)
 		wantKind(t, err, store.ErrInvalidRequest)
 	}
 }

@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // Option sets an option of one request, to a node or through a client. The request fails with [ErrInvalidRequest] if
 // the argument of an option is invalid, or if the option does not fit the operation.
 type Option func(*options)
 
-type options = opaque.Options[Context, QuorumMet, Version]
+// options is the request that an option changes.
+type options = request.Request[Context, QuorumMet, Version]
 
 // Overwrite makes a write replace all values that a quorum has stored, without a context. Use it for data where the
 // last write may win. Concurrent writes through different nodes can still leave siblings.
@@ -29,7 +31,7 @@ func Latest() Option { return func(o *options) { o.Latest = true } }
 func WithR(n int) Option {
 	return func(o *options) {
 		o.Reject(checkReplicas("r", n))
-		o.R = uint32(n)
+		o.R = n
 	}
 }
 
@@ -37,7 +39,7 @@ func WithR(n int) Option {
 func WithW(n int) Option {
 	return func(o *options) {
 		o.Reject(checkReplicas("w", n))
-		o.W = uint32(n)
+		o.W = n
 	}
 }
 
@@ -85,19 +87,19 @@ func WithTimeout(d time.Duration) Option {
 }
 
 // Strict lets only owners of the key vote in the quorum, whatever the nodes are configured for.
-func Strict() Option { return func(o *options) { o.Quorum = opaque.QuorumStrict } }
+func Strict() Option { return func(o *options) { o.Quorum = core.QuorumStrict } }
 
 // Sloppy lets fallbacks vote in place of owners that cannot be reached, whatever the nodes are configured for.
-func Sloppy() Option { return func(o *options) { o.Quorum = opaque.QuorumSloppy } }
+func Sloppy() Option { return func(o *options) { o.Quorum = core.QuorumSloppy } }
 
 // LocalQuorum makes the request need a quorum only in the datacentre of the node that gets it, even if the nodes are
 // configured for a quorum in each one. Then only owners vote; otherwise the configuration says whether fallbacks do.
-func LocalQuorum() Option { return func(o *options) { o.Quorum = opaque.QuorumLocal } }
+func LocalQuorum() Option { return func(o *options) { o.Quorum = core.QuorumLocal } }
 
 // EachQuorum makes the request need a strict quorum in each datacentre, so that a write survives the loss of one. The
 // request takes as long as the link between them, and fails while one is cut off. If datacentres do not have their own
 // copies, it is the same as [Strict].
-func EachQuorum() Option { return func(o *options) { o.Quorum = opaque.QuorumEach } }
+func EachQuorum() Option { return func(o *options) { o.Quorum = core.QuorumEach } }
 
 // WithRequestID names the request in its error, and for a client also in logs and traces of the nodes. The name has 1 to
 // 64 of the characters A-Z a-z 0-9 . _ -. Without this option a node chooses a name if the request of a client fails.
@@ -115,7 +117,7 @@ func WithRequestID(name string) Option {
 // another one has ended finds at least the same state, whichever node coordinates it, if their R add up to more than N
 // and the layout does not change. Only owners vote, as with [Strict]. Without this option, owners that are behind are
 // repaired after the read has returned.
-func BlockingRepair() Option { return func(o *options) { o.Blocking = true } }
+func BlockingRepair() Option { return func(o *options) { o.Repair = core.RepairBlocking } }
 
 // WithSeen makes a read return at least what seen covers, whichever nodes answer. So the caller reads its own writes,
 // and never an older state than before. The read fails with [ErrStale] if the nodes that can be reached miss something
@@ -144,7 +146,7 @@ func WithIdempotencyKey(key string) Option {
 	return func(o *options) {
 		w, err := version.WriteIDFrom(key)
 		o.Reject(err)
-		o.WriteID, o.Named = w, true
+		o.WriteID, o.Repeat = w, core.RepeatNamed
 	}
 }
 
@@ -154,7 +156,7 @@ func WithIdempotencyKey(key string) Option {
 func WaitWhile(last *GetResult, most time.Duration) Option {
 	return func(o *options) {
 		o.Reject(contract.CheckWait(most))
-		if o.Wait = (&opaque.Wait{For: most}); last == nil {
+		if o.Wait = (&request.Wait{For: most}); last == nil {
 			return
 		}
 		o.Seen = last.Context

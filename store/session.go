@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 )
 
 // Session reads and writes keys like its node or client, and never goes back in time: a read returns at least what
@@ -19,9 +19,9 @@ import (
 // For an order between programs, pass a context as text and use [WithSeen].
 type Session struct{ sessionBox }
 
-type sessionBox = opaque.Box[session]
+type sessionBox = box.Box[session]
 
-// session is the content of a Session. Package multi implements it.
+// session is the content of a Session. Package calls implements it.
 type session interface {
 	values
 	typedKeys
@@ -47,53 +47,53 @@ type typedKeys interface {
 
 // Get reads key like the Get of a [Store]. The result covers what the session has seen of the key.
 func (s *Session) Get(ctx context.Context, key string, options ...Option) (*GetResult, error) {
-	return opaque.Content(s.sessionBox).Get(ctx, key, options...)
+	return box.Content(s.sessionBox).Get(ctx, key, options...)
 }
 
 // Put stores value like the Put of a [Store]. As there, seen says which versions the value replaces, and not what
 // the session has seen.
 func (s *Session) Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error) {
-	return opaque.Content(s.sessionBox).Put(ctx, key, value, seen, options...)
+	return box.Content(s.sessionBox).Put(ctx, key, value, seen, options...)
 }
 
 // Delete deletes the versions that seen covers, like the Delete of a [Store].
 func (s *Session) Delete(ctx context.Context, key string, seen *Context, options ...Option) (*Context, error) {
-	return opaque.Content(s.sessionBox).Delete(ctx, key, seen, options...)
+	return box.Content(s.sessionBox).Delete(ctx, key, seen, options...)
 }
 
 // Update changes a value like the Update of a node or a client. Its reads cover what the session has seen.
 func (s *Session) Update(
 	ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option,
 ) (*Context, error) {
-	return opaque.Content(s.sessionBox).Update(ctx, key, change, options...)
+	return box.Content(s.sessionBox).Update(ctx, key, change, options...)
 }
 
 // Counter returns a counter like the Counter of a [Store]. Its reads cover what the session has seen of the key, and its
 // changes build on that. So a change can fail with [ErrStale] too.
 func (s *Session) Counter(key string, options ...Option) *Counter {
-	return opaque.Content(s.sessionBox).Counter(key, options...)
+	return box.Content(s.sessionBox).Counter(key, options...)
 }
 
 // Set returns a set, like [Session.Counter]. Remove removes a member that the session has added, whichever nodes answer.
 func (s *Session) Set(key string, options ...Option) *Set {
-	return opaque.Content(s.sessionBox).Set(key, options...)
+	return box.Content(s.sessionBox).Set(key, options...)
 }
 
 // Map returns a map, like [Session.Counter].
 func (s *Session) Map(key string, options ...Option) *Map {
-	return opaque.Content(s.sessionBox).Map(key, options...)
+	return box.Content(s.sessionBox).Map(key, options...)
 }
 
 // Forget forgets what the session has seen of key, so that the next read can return an older state. Use it
 // after [ErrStale] to go on without the writes that cannot be reached.
-func (s *Session) Forget(key string) { opaque.Content(s.sessionBox).Forget(key) }
+func (s *Session) Forget(key string) { box.Content(s.sessionBox).Forget(key) }
 
 // Collection returns a collection whose rows the session covers like other keys. A range or a count has at least what the
 // session has written or got of its rows, which may need a get for each of them. The session does not remember the other rows of
 // a range, and does not cover watches and [Collection.Expiry].
 func (s *Session) Collection(name string, options ...Option) *Collection {
-	return opaque.Content(s.sessionBox).Collection(name, options...)
+	return box.Content(s.sessionBox).Collection(name, options...)
 }
 
 // ForgetRows is [Session.Forget] for all rows of a collection.
-func (s *Session) ForgetRows(collection string) { opaque.Content(s.sessionBox).ForgetRows(collection) }
+func (s *Session) ForgetRows(collection string) { box.Content(s.sessionBox).ForgetRows(collection) }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"iter"
 
+	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // Store reads and writes the keys of a cluster. A *dynamo.Node and a *client.Client implement it, so a program can begin
@@ -41,10 +42,10 @@ type Store interface {
 
 // The opaque types embed these. Their names are unexported, so that the fields are too.
 type (
-	contextBox    = opaque.Box[version.Context]
-	clockBox      = opaque.Box[version.Clock]
-	keyBox        = opaque.Box[opaque.Key]
-	expiryBox     = opaque.Box[opaque.Expiry]
-	collectionBox = opaque.Box[opaque.Collection[rowSource, rowValues, Option]]
-	guardedBox    = opaque.Box[opaque.Guarded[Option]]
+	contextBox    = box.Box[version.Context]
+	clockBox      = box.Box[version.Clock]
+	keyBox        = box.Box[request.Key]
+	expiryBox     = box.Box[request.Expiry]
+	collectionBox = box.Box[request.CollectionContent[rowSource, rowValues, Option]]
+	guardedBox    = box.Box[request.GuardedContent[options, Option]]
 )

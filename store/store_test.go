@@ -6,9 +6,9 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -18,7 +18,7 @@ func dot(node id.Node, counter uint64) version.Dot {
 
 func clockOf(c version.Clock) store.VectorClock {
 	var v store.Version
-	wrap.SetVersion(&v, nil, c, 0, 0)
+	calls.SetVersion(&v, nil, c, 0, 0)
 	return v.VectorClock
 }
 
@@ -53,9 +53,9 @@ func TestCounters(t *testing.T) {
 }
 
 func TestContextToken(t *testing.T) {
-	c := wrap.Context(version.NewContext([]byte("k"), version.DotClock(dot("a", 1))))
+	c := calls.WrapContext(version.NewContext([]byte("k"), version.DotClock(dot("a", 1))))
 	again, err := store.ParseContext(c.Token())
-	if err != nil || again.String() != c.Token() || !wrap.Inner(again).Clock.Equal(wrap.Inner(c).Clock) {
+	if err != nil || again.String() != c.Token() || !calls.UnwrapContext(again).Clock.Equal(calls.UnwrapContext(c).Clock) {
 		t.Errorf("%v, %v; want %v", again, err, c)
 	}
 	var none *store.Context

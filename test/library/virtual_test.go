@@ -14,10 +14,10 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -394,7 +394,7 @@ func (u *user) execute(o *audit.Op, i int) error {
 	}
 	clock := version.Clock{}
 	if c != nil {
-		clock = wrap.Inner(c).Clock
+		clock = calls.UnwrapContext(c).Clock
 	}
 	if o.Write {
 		l.log.WriteDone(o, clock)
@@ -422,7 +422,7 @@ func send(t *testing.T, n *dynamo.Node, o *audit.Op) (values [][]byte, c *dynamo
 		return values, r.Context, nil
 	}
 	if clock, ok := o.SentContext(); ok && !clock.IsEmpty() {
-		c = wrap.Context(version.NewContext([]byte(o.Key), clock))
+		c = calls.WrapContext(version.NewContext([]byte(o.Key), clock))
 	}
 	options = append(options, dynamo.WithW(o.Quorum), dynamo.WithIdempotencyKey(o.ID.String()))
 	if !o.Delete {

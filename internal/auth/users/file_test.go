@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
@@ -37,7 +38,7 @@ func TestRights(t *testing.T) {
 		if got := rights.String(); got != test.want {
 			t.Errorf("%s is written as %s, want %s", test.given, got, test.want)
 		}
-		if !rights.has(Read, test.allows) || test.refuses != "" && rights.has(Read, test.refuses) || rights.has(Write, test.allows) {
+		if !rights.has(core.RightRead, test.allows) || test.refuses != "" && rights.has(core.RightRead, test.refuses) || rights.has(core.RightWrite, test.allows) {
 			t.Errorf("%s is for other keys than it says", test.given)
 		}
 	}
@@ -111,9 +112,9 @@ func TestEdit(t *testing.T) {
 	}
 	err := Edit(link, func(f *File) error {
 		u := *f.Find("ann")
-		u.Rights = Rights{Write: {"a b"}}
+		u.Rights = Rights{core.RightWrite: {"a b"}}
 		f.Set(&u)
-		f.Set(&User{Name: "eve", Rights: Rights{Read: {""}}})
+		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {""}}})
 		if !f.Remove("bob") || f.Remove("nobody") {
 			t.Error("the wrong user was removed")
 		}

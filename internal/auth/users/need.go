@@ -1,13 +1,21 @@
 package users
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // Need says what a client must be allowed to do to make a request.
 type Need struct {
-	open   bool    // clients need not say who they are
-	rights []Right // none: any user may do it
-	all    bool    // the rights must be for all keys, and not only for those of the request
+	Op     core.Op      // of the request; 0 if it has several, or is not about keys
+	open   bool         // clients need not say who they are
+	rights []core.Right // none: any user may do it
+	all    bool         // the rights must be for all keys, and not only for those of the request
 }
+
+// NeedOfOp returns what an operation needs, in any API.
+func NeedOfOp(op core.Op) Need { return Need{Op: op, rights: []core.Right{op.Info().Right}} }
 
 // needs has what each request needs: those over HTTP by their method and path, and those over gRPC by
 // their path. A path that ends with a slash is the beginning of others. What is missing here is not
@@ -15,73 +23,73 @@ type Need struct {
 //
 //nolint:gochecknoglobals // a table that is never written
 var needs = func() map[string]Need {
-	open, user := Need{open: true}, Need{}
-	read, write, admin := Need{rights: []Right{Read}}, Need{rights: []Right{Write}}, Need{rights: []Right{Admin}}
-	readAll, adminAll := Need{rights: []Right{Read}, all: true}, Need{rights: []Right{Admin}, all: true}
+	of, open, user := NeedOfOp, Need{open: true}, Need{}
+	read, admin, readWrite := []core.Right{core.RightRead}, []core.Right{core.RightAdmin}, []core.Right{core.RightRead, core.RightWrite}
+	readAll, adminAll := Need{rights: read, all: true}, Need{rights: admin, all: true}
 	return map[string]Need{
-		"GET /v1/kv/":    read,
-		"PUT /v1/kv/":    write,
-		"DELETE /v1/kv/": write,
-		"GET /v1/keys":   read,
+		"GET /v1/kv/":    of(core.OpGet),
+		"PUT /v1/kv/":    of(core.OpPut),
+		"DELETE /v1/kv/": of(core.OpDelete),
+		"GET /v1/keys":   of(core.OpList),
 
-		"GET /v1/counters/":    read,
-		"POST /v1/counters/":   write,
-		"DELETE /v1/counters/": write,
-		"GET /v1/sets/":        read,
-		"POST /v1/sets/":       write,
-		"DELETE /v1/sets/":     write,
-		"GET /v1/maps/":        read,
-		"POST /v1/maps/":       write,
-		"DELETE /v1/maps/":     write,
+		"GET /v1/counters/":    of(core.OpGetFields),
+		"POST /v1/counters/":   of(core.OpUpdate),
+		"DELETE /v1/counters/": of(core.OpDelete),
+		"GET /v1/sets/":        of(core.OpGetFields),
+		"POST /v1/sets/":       of(core.OpUpdate),
+		"DELETE /v1/sets/":     of(core.OpDelete),
+		"GET /v1/maps/":        of(core.OpGetFields),
+		"POST /v1/maps/":       of(core.OpUpdate),
+		"DELETE /v1/maps/":     of(core.OpDelete),
 
-		"GET /v1/ttl/":          read,
-		"PUT /v1/ttl/":          write,
-		"DELETE /v1/ttl/":       write,
-		"/dynamo.v1.Expiry/Get": read,
-		"/dynamo.v1.Expiry/Set": write,
+		"GET /v1/ttl/":          of(core.OpGetExpiry),
+		"PUT /v1/ttl/":          of(core.OpSetExpiry),
+		"DELETE /v1/ttl/":       of(core.OpSetExpiry),
+		"/dynamo.v1.Expiry/Get": of(core.OpGetExpiry),
+		"/dynamo.v1.Expiry/Set": of(core.OpSetExpiry),
 		"POST /v1/batch":        user, // each request in it needs what the single one needs
 
 		// Rows need the rights of the ordinary key with the name of their collection.
-		"GET /v1/rows/":         read,
-		"PUT /v1/rows/":         write,
-		"DELETE /v1/rows/":      write,
+		"GET /v1/rows/":         of(core.OpGet),
+		"PUT /v1/rows/":         of(core.OpPut),
+		"DELETE /v1/rows/":      of(core.OpDelete),
 		"POST /v1/rows/":        user, // like a batch
-		"GET /v1/range/":        read,
-		"GET /v1/watch/":        read,
+		"GET /v1/range/":        of(core.OpRange),
+		"GET /v1/watch/":        of(core.OpWatch),
 		"/dynamo.v1.Rows/Do":    user, // its operation needs what that for a key needs
-		"/dynamo.v1.Rows/Range": read,
-		"/dynamo.v1.Rows/Watch": user, // each batch needs what a range needs
+		"/dynamo.v1.Rows/Range": of(core.OpRange),
+		"/dynamo.v1.Rows/Watch": {Op: core.OpWatch}, // any user; the watch checks its right before each batch
 
 		// The delete of a collection reads its rows, and tells their number and some of their sort keys.
-		"GET /v1/collections":           read,
-		"GET /v1/collections/":          read,
-		"DELETE /v1/collections/":       {rights: []Right{Read, Write}},
-		"/dynamo.v1.Collections/List":   read,
-		"/dynamo.v1.Collections/Count":  read,
-		"/dynamo.v1.Collections/Delete": {rights: []Right{Read, Write}},
+		"GET /v1/collections":           of(core.OpListCollections),
+		"GET /v1/collections/":          of(core.OpCount),
+		"DELETE /v1/collections/":       {Op: core.OpDelete, rights: readWrite},
+		"/dynamo.v1.Collections/List":   of(core.OpListCollections),
+		"/dynamo.v1.Collections/Count":  of(core.OpCount),
+		"/dynamo.v1.Collections/Delete": {Op: core.OpDelete, rights: readWrite},
 
 		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
-		"GET /v1/guarded/":          read,
-		"PUT /v1/guarded/":          write,
-		"DELETE /v1/guarded/":       write,
-		"GET /v1/guarded":           read,
-		"/dynamo.v1.Guarded/Get":    read,
-		"/dynamo.v1.Guarded/Put":    write,
-		"/dynamo.v1.Guarded/Delete": write,
-		"/dynamo.v1.Guarded/Keys":   read,
+		"GET /v1/guarded/":          of(core.OpGuardedGet),
+		"PUT /v1/guarded/":          of(core.OpGuardedWrite),
+		"DELETE /v1/guarded/":       of(core.OpGuardedDelete),
+		"GET /v1/guarded":           of(core.OpGuardedList),
+		"/dynamo.v1.Guarded/Get":    of(core.OpGuardedGet),
+		"/dynamo.v1.Guarded/Put":    of(core.OpGuardedWrite),
+		"/dynamo.v1.Guarded/Delete": of(core.OpGuardedDelete),
+		"/dynamo.v1.Guarded/Keys":   of(core.OpGuardedList),
 
-		"/dynamo.v1.KV/Get":       read,
-		"/dynamo.v1.KV/Put":       write,
-		"/dynamo.v1.KV/Delete":    write,
-		"/dynamo.v1.Lists/Keys":   read,
-		"/dynamo.v1.Types/Fields": read,
-		"/dynamo.v1.Types/Update": write,
+		"/dynamo.v1.KV/Get":       of(core.OpGet),
+		"/dynamo.v1.KV/Put":       of(core.OpPut),
+		"/dynamo.v1.KV/Delete":    of(core.OpDelete),
+		"/dynamo.v1.Lists/Keys":   of(core.OpList),
+		"/dynamo.v1.Types/Fields": of(core.OpGetFields),
+		"/dynamo.v1.Types/Update": of(core.OpUpdate),
 		"/dynamo.v1.KV/Stream":    open, // each request in it needs what the single call needs
 
-		"GET /v1/explain/": admin,
+		"GET /v1/explain/": of(core.OpInspect),
 		"GET /v1/backup":   readAll,
 		"POST /v1/backup":  readAll,
-		"POST /v1/restore": {rights: []Right{Read, Write}, all: true}, // it says which values differ
+		"POST /v1/restore": {rights: readWrite, all: true}, // it says which values differ
 
 		"POST /v1/leave":              adminAll,
 		"POST /v1/remove":             adminAll,

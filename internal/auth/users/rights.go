@@ -8,30 +8,15 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// Right is a kind of access.
-type Right uint8
-
-// The rights.
-const (
-	Read Right = iota
-	Write
-	Admin
-	rightCount = iota
-)
-
-func rightNames() [rightCount]string { return [...]string{"read", "write", "admin"} }
-
-// String returns the name of the right.
-func (r Right) String() string { return rightNames()[r] }
-
 // Rights has the prefixes of the keys that each right is for. The empty prefix stands for all keys.
-type Rights [rightCount][]string
+type Rights [core.Rights][]string
 
 // has reports whether a right covers a key, or all keys that begin with a prefix.
-func (r *Rights) has(right Right, keys string) bool {
+func (r *Rights) has(right core.Right, keys string) bool {
 	return slices.ContainsFunc(r[right], func(prefix string) bool { return strings.HasPrefix(keys, prefix) })
 }
 
@@ -39,9 +24,11 @@ func (r *Rights) has(right Right, keys string) bool {
 func ParseRights(texts []string) (rights Rights, err error) {
 	for _, text := range texts {
 		name, list, limited := strings.Cut(text, "=")
-		names := rightNames()
-		right := slices.Index(names[:], strings.ToLower(name))
-		if right < 0 {
+		right := core.RightRead
+		for right < core.Rights && right.String() != strings.ToLower(name) {
+			right++
+		}
+		if right == core.Rights {
 			return rights, fmt.Errorf("%s is not a right; write read, write or admin for all keys, or add prefixes of keys, as in read=cart/,user/", shorten(escape(text)))
 		}
 		prefixes := []string{""}
@@ -80,13 +67,13 @@ func (r *Rights) String() string {
 	var texts []string
 	for right, prefixes := range r {
 		if len(prefixes) > 0 {
-			texts = append(texts, format(Right(right), prefixes))
+			texts = append(texts, format(core.Right(right), prefixes))
 		}
 	}
 	return strings.Join(texts, " ")
 }
 
-func format(right Right, prefixes []string) string {
+func format(right core.Right, prefixes []string) string {
 	if slices.Contains(prefixes, "") {
 		return right.String()
 	}

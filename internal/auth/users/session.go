@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Client is what a client says about itself.
@@ -156,7 +157,7 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 }
 
 // lacks returns the error of a request that needs another right.
-func (u *User) lacks(right Right, keys string) error {
+func (u *User) lacks(right core.Right, keys string) error {
 	what, has := "for all keys", u.Rights.String()
 	if keys != "" {
 		what = "for " + shorten(escape(keys))

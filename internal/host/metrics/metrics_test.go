@@ -40,6 +40,21 @@ func TestMembersByStatus(t *testing.T) {
 	)
 }
 
+// Each operation that clients can ask for has a series that counts its failures.
+func TestFailuresOfAllOperations(t *testing.T) {
+	var r metrics.Reading
+	for op := range r.Counters.Requests {
+		r.Counters.Requests[op][core.CodeTimeout] = 37
+	}
+	body := wantLines(t, &r, `dynamo_requests_total{op="range",status="timeout"} 37`)
+	for op := range core.Op(core.OpsWithVariants) {
+		series := `_total{op="` + op.String() + `",status="timeout"} 37`
+		if title := op.Info().Title; title != "" && !strings.Contains(body, series) {
+			t.Errorf("no series counts the failures of %q", title)
+		}
+	}
+}
+
 // TestPendingHints checks that there is a series for each peer, and for each node that left but
 // has hints.
 func TestPendingHints(t *testing.T) {

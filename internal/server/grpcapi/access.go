@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -61,14 +62,11 @@ func (s *Service) admit(ctx context.Context, path string, message any) error {
 	if s.Users == nil {
 		return nil
 	}
-	err := s.check(ctx, s.sessionOf(ctx), path, keysIn(message))
+	err := checkCall(ctx, s.sessionOf(ctx), path, keysIn(message))
 	if err == nil {
 		return nil
 	}
-	op := opOf(message)
-	if path == dynamov1.Collections_Delete_FullMethodName { // a count has the same message
-		op = core.OpDelete
-	}
+	op := opOf(ctx, message)
 	return s.turnAway(ctx, op, refusal(op, err))
 }
 
@@ -79,16 +77,18 @@ func (s *Service) turnAway(ctx context.Context, op core.Op, f *failure) error {
 	return s.fail(ctx, &o, &core.Request{Op: op}, f)
 }
 
-// check returns a *rules.Refused if a client may not make a call with this path.
-func (s *Service) check(ctx context.Context, of *users.Session, path, keys string) error {
-	if of == nil {
-		return nil
-	}
+// checkCall returns a *rules.Refused if a client may not make a call with this path.
+func checkCall(ctx context.Context, of *users.Session, path, keys string) error {
 	need, ok := users.NeedOf(path)
 	if !ok {
 		return &rules.Refused{Code: core.CodeForbidden, Message: "nobody may call " + path}
 	}
 	return rules.CheckAccess(ctx, of, need, keys)
+}
+
+// check returns a *rules.Refused if a client lacks the right for an operation.
+func check(ctx context.Context, of *users.Session, op core.Op, keys string) error {
+	return rules.CheckAccess(ctx, of, users.NeedOfOp(op), keys)
 }
 
 // sessionOf returns a session for the client of a call.
@@ -124,31 +124,14 @@ func keysIn(message any) string {
 	return ""
 }
 
-// opOf returns the operation of a request, for its failure.
-func opOf(message any) core.Op {
-	switch m := message.(type) {
-	case *dynamov1.RowRequest:
-		return opOfRow(m)
-	case *dynamov1.RangeRequest:
-		return core.OpRange
-	case *dynamov1.WatchRequest:
-		return core.OpWatch
-	case *dynamov1.KeysRequest:
-		return core.OpList
-	case *dynamov1.GuardedKeysRequest:
-		return core.OpGuardedList
-	case *dynamov1.GuardedGetRequest:
-		return core.OpGuardedGet
-	case *dynamov1.PutRequest:
-		return core.OpPut
-	case *dynamov1.DeleteRequest:
-		return core.OpDelete
-	case *dynamov1.UpdateRequest, *dynamov1.SetExpiryRequest:
-		return core.OpUpdate
-	case *dynamov1.GuardedPutRequest, *dynamov1.GuardedDeleteRequest:
-		return core.OpGuardedWrite
+// opOf returns the operation of a call, for its failure. The message need not be decoded.
+func opOf(ctx context.Context, message any) core.Op {
+	if row, ok := message.(*dynamov1.RowRequest); ok {
+		return opOfRow(row)
 	}
-	return core.OpGet
+	path, _ := grpc.Method(ctx)
+	need, _ := users.NeedOf(path)
+	return cmp.Or(need.Op.Base(), core.OpGet)
 }
 
 // opOfRow is opOf for a row. A request that was refused before it was decoded may be a write, so it counts as one.
@@ -162,30 +145,4 @@ func opOfRow(m *dynamov1.RowRequest) core.Op {
 		return core.OpUpdate
 	}
 	return core.OpPut
-}
-
-// pathOf returns the single call that needs the same as a request in a stream.
-func pathOf(op core.Op) string {
-	switch op {
-	case core.OpGet: // also Types.Fields and Expiry.Get, which need the same
-		return dynamov1.KV_Get_FullMethodName
-	case core.OpPut:
-		return dynamov1.KV_Put_FullMethodName
-	case core.OpDelete:
-		return dynamov1.KV_Delete_FullMethodName
-	case core.OpList: // also Collections.List, which needs the same
-		return dynamov1.Lists_Keys_FullMethodName
-	case core.OpUpdate: // also Expiry.Set, which needs the same
-		return dynamov1.Types_Update_FullMethodName
-	case core.OpRange, core.OpWatch:
-		return dynamov1.Rows_Range_FullMethodName
-	case core.OpGuardedGet:
-		return dynamov1.Guarded_Get_FullMethodName
-	case core.OpGuardedWrite: // also Guarded.Delete, which needs the same
-		return dynamov1.Guarded_Put_FullMethodName
-	case core.OpGuardedList:
-		return dynamov1.Guarded_Keys_FullMethodName
-	default:
-		return ""
-	}
 }

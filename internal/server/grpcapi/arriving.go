@@ -116,7 +116,8 @@ func (s *Service) readRequest(ctx context.Context, m any, decode func(any) error
 	held := int64(0)
 	err := readMessage(timed, m, func(size int64) error {
 		if !s.arriving.TryAcquire(size) {
-			return s.turnAway(ctx, opOf(m), failed(opOf(m), overloaded()))
+			op := opOf(ctx, m)
+			return s.turnAway(ctx, op, failed(op, overloaded()))
 		}
 		held = size
 		return nil

@@ -1,7 +1,6 @@
 package grpcapi
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -65,22 +64,4 @@ func (s *Service) sweep(ctx context.Context, op core.Op, m *dynamov1.CollectionR
 		Options: core.Options{R: int(m.R), W: int(m.W), Quorum: quorum}, Timeout: timeout,
 	})
 	return &dynamov1.CollectionReply{Rows: uint64(swept.Rows), Cursor: []byte(swept.Cursor)}, r, rowsFailure(op, r, err)
-}
-
-// acceptCount starts a count of rows.
-func (t *session) acceptCount(ctx context.Context, r *dynamov1.Request) {
-	s, m := t.service, r.GetCount()
-	c := &call{session: t, id: r.Id, request: core.Request{Op: core.OpRange}, requestInfo: infoOf(r.RequestId)}
-	timeout, err := s.timeoutOf(&c.request, r.Timeout)
-	switch err = cmp.Or(err, s.check(ctx, t.access, dynamov1.Collections_Count_FullMethodName, string(m.Collection))); {
-	case err != nil:
-		c.refuse(refusal(core.OpRange, err))
-	case s.isStopping():
-		c.refuse(failed(core.OpRange, core.NotExecuted(core.CodeStopped)))
-	default:
-		t.runRange(c, func() core.Flusher {
-			counted, result, f := s.sweep(ctx, core.OpRange, m, timeout)
-			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Counted{Counted: counted}}, result, f)
-		})
-	}
 }

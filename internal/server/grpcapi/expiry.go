@@ -30,7 +30,7 @@ func (e expiryService) Set(ctx context.Context, m *dynamov1.SetExpiryRequest) (*
 
 func (s *Service) parseGetExpiry(q *core.Request, m *dynamov1.GetExpiryRequest) error {
 	database, err := parseAnyDatabase(m.Database)
-	err = cmp.Or(err, s.parseGet(q, m))
+	err = cmp.Or(err, s.parseRead(q, m))
 	rules.ReadExpiry(q, database)
 	return cmp.Or(err, s.Limits.Check(q))
 }
@@ -54,7 +54,7 @@ func parseAnyDatabase(n uint32) (uint8, error) {
 func expiryOf(q *core.Request, r core.Result) *dynamov1.ExpiryReply {
 	e := rules.ExpiryOf(q.Op, &r, time.Now())
 	out := &dynamov1.ExpiryReply{Exists: e.Exists, Expires: e.At, Ttl: uint64(e.Left)}
-	if !rules.IsGuarded(q.Op) {
+	if !q.Op.IsGuarded() {
 		out.Replicas, out.Fallbacks, out.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
 	}
 	return out

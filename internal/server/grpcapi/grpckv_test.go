@@ -146,7 +146,8 @@ type caller struct {
 	dynamov1.KVClient
 	dynamov1.ListsClient
 	dynamov1.TypesClient
-	guarded dynamov1.GuardedClient
+	guarded     dynamov1.GuardedClient
+	collections dynamov1.CollectionsClient
 }
 
 // start serves a backend. It returns a client with the default codec of protobuf.
@@ -174,7 +175,10 @@ func start(tb testing.TB, f *fake) (caller, *Service) {
 			tb.Error(err)
 		}
 	})
-	return caller{dynamov1.NewKVClient(conn), dynamov1.NewListsClient(conn), dynamov1.NewTypesClient(conn), dynamov1.NewGuardedClient(conn)}, s
+	return caller{
+		dynamov1.NewKVClient(conn), dynamov1.NewListsClient(conn), dynamov1.NewTypesClient(conn), dynamov1.NewGuardedClient(conn),
+		dynamov1.NewCollectionsClient(conn),
+	}, s
 }
 
 // dotted returns a set of values that were written without a context.

@@ -112,7 +112,7 @@ func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQu
 // may read it.
 func (t *session) returnsPresent(ctx context.Context, r *dynamov1.Request, key core.Key) bool {
 	c := cmp.Or(r.GetGuardedPut().GetCondition(), r.GetGuardedDelete().GetCondition())
-	return c.GetReturnPresent() && t.service.check(ctx, t.access, pathOf(core.OpGuardedGet), key.String()) == nil
+	return c.GetReturnPresent() && check(ctx, t.access, core.OpGuardedGet, key.String()) == nil
 }
 
 // addPresent adds what a guarded key has to the failure of a write that has lost, if it can be sent.

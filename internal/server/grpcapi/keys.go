@@ -38,13 +38,13 @@ func (s *Service) unaryKeys(ctx context.Context, query rules.KeysQuery, refused 
 
 // parseKeys returns the query of a request.
 func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
-	quorum, err := quorumOf(m.Quorum)
+	options, err := optionsOf(m)
 	if err != nil {
 		return rules.KeysQuery{}, err
 	}
 	q := rules.KeysQuery{
 		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
-		Options: core.Options{R: int(m.R), Quorum: quorum, Latest: m.Latest}, Private: s.Users != nil && len(m.Prefix) > 0,
+		Options: options, Private: s.Users != nil && len(m.Prefix) > 0,
 	}
 	return q, s.Limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
 }
@@ -99,7 +99,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.K
 		q.Timeout, err = t.service.timeoutOf(&c.request, r.Timeout)
 	}
 	if err == nil {
-		err = t.service.check(ctx, t.access, pathOf(q.Op()), string(q.Prefix))
+		err = check(ctx, t.access, q.Op(), string(q.Prefix))
 	}
 	switch {
 	case err != nil:
@@ -132,7 +132,7 @@ func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 
 // defaultTimeout returns the timeout of a request that sets none.
 func (s *Service) defaultTimeout(q *core.Request) time.Duration {
-	if q.Op == core.OpList || q.Op == core.OpGuardedList {
+	if q.Op.IsList() {
 		return rules.KeysTimeout
 	}
 	return s.Limits.DefaultTimeout(q)

@@ -99,6 +99,21 @@ func TestArrivingCallsShareMemory(t *testing.T) {
 	}
 }
 
+// A count and a delete of rows have the same message. If the node refuses it unread, only the delete has an outcome.
+func TestOutcomeOfUnreadDeleteOfRows(t *testing.T) {
+	kv, s := start(t, &fake{})
+	s.arriving.TryAcquire(rules.MaxArrivingBytes)
+	large := &dynamov1.CollectionRequest{Collection: []byte("c"), Cursor: make([]byte, 2*rules.SmallBytes)}
+	_, err := kv.collections.Delete(t.Context(), large)
+	if _, f := failureOf(t, err); f.Reason != dynamov1.Reason_REASON_OVERLOADED || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN {
+		t.Errorf("a delete: %v", f)
+	}
+	_, err = kv.collections.Count(t.Context(), large)
+	if _, f := failureOf(t, err); f.Reason != dynamov1.Reason_REASON_OVERLOADED || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_UNSPECIFIED {
+		t.Errorf("a count: %v", f)
+	}
+}
+
 // A large message of a stream waits for the memory that others have.
 func TestArrivingMessagesShareMemory(t *testing.T) {
 	kv, s := start(t, &fake{result: found(dotted("v"))})

@@ -31,7 +31,7 @@ func parseKey(q *core.Request, m keyed) (err error) {
 	return err
 }
 
-// readRequest is a GetRequest or a FieldsRequest.
+// readRequest is a GetRequest, a FieldsRequest or a GetExpiryRequest.
 type readRequest interface {
 	keyed
 	GetR() uint32
@@ -39,7 +39,25 @@ type readRequest interface {
 	GetSeen() []byte
 }
 
-func (s *Service) parseGet(q *core.Request, m readRequest) error {
+// valuesRequest is the message of a read that can return values: a GetRequest, KeysRequest or RangeRequest.
+type valuesRequest interface {
+	GetR() uint32
+	GetQuorum() dynamov1.QuorumKind
+	GetLatest() bool
+}
+
+// optionsOf returns the options that all reads of values have.
+func optionsOf(m valuesRequest) (core.Options, error) {
+	quorum, err := quorumOf(m.GetQuorum())
+	return core.Options{R: int(m.GetR()), Quorum: quorum, Latest: m.GetLatest()}, err
+}
+
+func (s *Service) parseGet(q *core.Request, m *dynamov1.GetRequest) (err error) {
+	q.Options, err = optionsOf(m)
+	return cmp.Or(s.parseRead(q, m), err)
+}
+
+func (s *Service) parseRead(q *core.Request, m readRequest) error {
 	q.Op, q.Options.R = core.OpGet, int(m.GetR())
 	if m.GetBlockingRepair() {
 		q.Options.Repair = core.RepairBlocking

@@ -25,7 +25,7 @@ func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.
 	s, c, r := v.service, new(call), new(dynamov1.Request)
 	err := s.parseRow(&c.request, m, r)
 	if err == nil && s.Users != nil {
-		err = s.check(ctx, s.sessionOf(ctx), pathOf(c.request.Op), string(m.Collection))
+		err = check(ctx, s.sessionOf(ctx), c.request.Op, string(m.Collection))
 	}
 	c.names, c.wait = r.GetFields().GetNames(), waitOf(r)
 	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *core.Request, result core.Result) *dynamov1.Reply {
@@ -84,11 +84,11 @@ func (v rowsService) Range(ctx context.Context, m *dynamov1.RangeRequest) (*dyna
 func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeout time.Duration) (*dynamov1.RangeReply, core.Result, *failure) {
 	var page rules.RowsPage
 	var r core.Result
-	quorum, err := quorumOf(m.Quorum)
+	options, err := optionsOf(m)
 	if err == nil {
 		page, r, err = rules.ReadRange(ctx, s.Backend, s.Limits, rules.RangeQuery{
 			Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Reverse: m.Reverse, Limit: int(m.Limit),
-			Cursor: string(m.Cursor), Options: core.Options{R: int(m.R), Quorum: quorum, Latest: m.Latest}, Timeout: timeout,
+			Cursor: string(m.Cursor), Options: options, Timeout: timeout,
 		})
 	}
 	if f := rowsFailure(core.OpRange, r, err); f != nil {
@@ -138,7 +138,7 @@ func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreaming
 	q, err := watchQueryOf(m)
 	q.Wait = false
 	var waiter *rules.Waiter
-	err = cmp.Or(s.check(ctx, s.sessionOf(ctx), pathOf(core.OpWatch), q.Collection), err)
+	err = cmp.Or(check(ctx, s.sessionOf(ctx), core.OpWatch, q.Collection), err)
 	if err == nil {
 		waiter, err = s.admitCall(ctx, core.OpWatch, q.Collection)
 	}
@@ -164,11 +164,11 @@ func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreaming
 	return cmp.Or(sent, status.FromContextError(ctx.Err()).Err())
 }
 
-// acceptRows starts a range or the next batch of a watch.
+// acceptRows starts a range, a count or the next batch of a watch.
 func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.Op, collection []byte) {
-	s, c := t.service, &call{session: t, id: r.Id, request: core.Request{Op: op}, requestInfo: infoOf(r.RequestId)}
+	s, c := t.service, &call{session: t, id: r.Id, request: core.Request{Op: op.Base()}, requestInfo: infoOf(r.RequestId)}
 	timeout, err := s.timeoutOf(&c.request, r.Timeout)
-	switch err = cmp.Or(err, s.check(ctx, t.access, pathOf(op), string(collection))); {
+	switch err = cmp.Or(err, check(ctx, t.access, op, string(collection))); {
 	case err != nil:
 		c.refuse(refusal(op, err))
 	case s.isStopping():
@@ -178,6 +178,12 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 		t.runRange(c, func() core.Flusher {
 			page, result, f := s.readRange(ctx, m, timeout)
 			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Range{Range: page}}, result, f)
+		})
+	case op == core.OpCount:
+		m := r.GetCount()
+		t.runRange(c, func() core.Flusher {
+			counted, result, f := s.sweep(ctx, core.OpRange, m, timeout)
+			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Counted{Counted: counted}}, result, f)
 		})
 	default:
 		q, err := watchQueryOf(r.GetWatch())

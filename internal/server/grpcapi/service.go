@@ -99,7 +99,7 @@ func (s *Service) Close() { s.framed.Close() }
 
 // Get handles a unary call.
 func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
-	q := core.Request{Options: core.Options{Latest: m.Latest}}
+	var q core.Request
 	return unaryWaiting(ctx, s, &q, m.Wait, s.parseGet(&q, m), func(q *core.Request, r core.Result) *dynamov1.GetReply {
 		got := gotOf(q, r)
 		got.Tag = tagFor(m.Wait, &r)

@@ -240,7 +240,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 		query, err := t.service.parseCollections(op.Collections)
 		t.acceptKeys(ctx, r, query, err)
 	case *dynamov1.Request_Count:
-		t.acceptCount(ctx, r)
+		t.acceptRows(ctx, r, core.OpCount, op.Count.GetCollection())
 	case *dynamov1.Request_GuardedKeys:
 		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
 		t.acceptKeys(ctx, r, query, err)
@@ -258,7 +258,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	var q core.Request
 	timeout, err := t.service.read(&q, r)
 	if err == nil && t.access != nil {
-		err = t.service.check(ctx, t.access, pathOf(q.Op), string(q.Key.Name()))
+		err = check(ctx, t.access, q.Op, string(q.Key.Name()))
 	}
 	code := core.CodeOK
 	if err == nil {
@@ -329,7 +329,6 @@ func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 	switch op := r.Op.(type) {
 	case *dynamov1.Request_Get:
-		q.Options.Latest = op.Get.GetLatest()
 		return s.parseGet(q, op.Get)
 	case *dynamov1.Request_Put:
 		return s.parsePut(q, op.Put)

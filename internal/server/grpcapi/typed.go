@@ -29,7 +29,7 @@ func (s *Service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynam
 
 func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
 	q.Options.Typed = true
-	return s.parseGet(q, m)
+	return s.parseRead(q, m)
 }
 
 func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {

@@ -62,7 +62,7 @@ func (s *Service) await(
 func (s *Service) waitingClient(conn any, access *users.Session, op core.Op, name string) rules.WaitingClient {
 	return rules.WaitingClient{
 		Watches: op == core.OpWatch, Conn: conn, Encoding: protoRows{},
-		Check: func(ctx context.Context) error { return s.check(ctx, access, pathOf(op), name) },
+		Check: func(ctx context.Context) error { return check(ctx, access, op, name) },
 	}
 }
 

@@ -30,7 +30,7 @@ type Totals struct {
 // TotalsOf returns the totals in the counters and the status of a node.
 func TotalsOf(c *core.Counters, st *core.ClusterStatus) *Totals {
 	t := &Totals{Repairs: st.Repairs.Sent + st.Repairs.Own + st.Trees.Repaired + st.Hints.Delivered}
-	for _, op := range core.ClientOps() {
+	for _, op := range core.AsRequest.Ops() {
 		t.Durations.Add(&c.Durations[op])
 		for code := core.CodeOK; code < core.Codes; code++ {
 			t.Requests += c.Requests[op][code]

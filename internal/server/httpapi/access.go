@@ -85,13 +85,8 @@ func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx, session := r.Context(), s.sessionOf(r)
-	may := func(method, pattern string) bool {
-		need, _, ok := users.NeedOfHTTP(method, pattern)
-		return ok && session.Check(ctx, need, key.String()) == nil
-	}
-	s.writeJSON(w, http.StatusOK, rightsJSON{
-		Read: may(http.MethodGet, keyPrefix), Write: may(http.MethodPut, keyPrefix), Admin: may(http.MethodGet, explainPrefix),
-	})
+	may := func(op core.Op) bool { return session.Check(ctx, users.NeedOfOp(op), key.String()) == nil }
+	s.writeJSON(w, http.StatusOK, rightsJSON{Read: may(core.OpGet), Write: may(core.OpPut), Admin: may(core.OpInspect)})
 }
 
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.

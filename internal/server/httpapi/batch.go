@@ -106,8 +106,7 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 	for i := range all {
 		c, err := all[i].parse(p, b.keyOf)
 		if err == nil && session != nil {
-			need, _, _ := users.NeedOfHTTP(methodOf(c.Op), keyPrefix)
-			err = rules.CheckAccess(ctx, session, need, string(c.Key.Name()))
+			err = rules.CheckAccess(ctx, session, users.NeedOfOp(c.Op), string(c.Key.Name()))
 		}
 		if err = cmp.Or(err, b.Limits.Check(&c.Request)); err != nil {
 			b.setError(i, refusal(c.Op, err))
@@ -135,18 +134,6 @@ func (b *batchRun) keyOf(in *batchRequestJSON) (key core.Key, err error) {
 		key, err = rules.KeyOf(name)
 	}
 	return key, asInvalid(err)
-}
-
-// methodOf returns the method of the single request that needs the same rights as an operation.
-func methodOf(op core.Op) string {
-	switch op {
-	case core.OpGet:
-		return http.MethodGet
-	case core.OpDelete:
-		return http.MethodDelete
-	default:
-		return http.MethodPut
-	}
 }
 
 func (b *batchRun) run(byKey [][]int) {

@@ -36,7 +36,7 @@ type sweptJSON struct {
 // collections answers with a page of the collections that exist.
 func (s *Server) collections(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Collections: true, Timeout: rules.KeysTimeout}
-	err := eachParam(r.URL.RawQuery, []string{"prefix", "limit", "cursor", "r", "quorum", "timeout"}, "", func(name, value string) error {
+	err := eachParam(r.URL.RawQuery, pageParams(core.OpListCollections, "prefix", "limit", "cursor"), "", func(name, value string) error {
 		return s.parseKeysParam(&q, name, value)
 	})
 	s.sendKeys(w, r, q, err)

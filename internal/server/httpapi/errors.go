@@ -89,7 +89,7 @@ func failed(op core.Op, r core.Result) failure {
 	switch {
 	case r.Code == core.CodeConditionFailed:
 		f.Version, r.Outcome = strconv.FormatUint(r.Guarded.Version, 10), core.NotWritten
-	case rules.IsGuarded(op): // their requests count no replicas
+	case op.IsGuarded(): // their requests count no replicas
 	case r.Code == core.CodeQuorum || r.Code == core.CodeTimeout:
 		f.Acknowledged, f.Required = &r.Acknowledged, &r.Required
 	}

@@ -157,7 +157,7 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 // eachGuardedParam is eachParam for a request for guarded keys. It says why the parameters of ordinary keys are refused.
 func eachGuardedParam(r *http.Request, names []string, f func(name, value string) error) error {
 	given := r.URL.Query()
-	for _, name := range [...]string{"r", "w", "quorum", "repair", "overwrite", "latest"} {
+	for _, name := range core.Flags.AppendFlags([]string{"r", "w", "quorum", "repair"}) {
 		if given.Has(name) {
 			return rules.Invalidf("%s does not apply to guarded keys; a majority of the owners decides each request, and there are no siblings", name)
 		}

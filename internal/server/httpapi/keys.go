@@ -28,10 +28,14 @@ type keyJSON struct {
 // keys answers with a page of the keys that exist.
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Timeout: rules.KeysTimeout}
-	err := eachParam(r.URL.RawQuery, []string{"prefix", "limit", "cursor", "values", "latest", "r", "quorum", "timeout"}, "", func(name, value string) error {
-		return s.parseKeysParam(&q, name, value)
-	})
+	names := pageParams(core.OpList, "prefix", "limit", "cursor", "values")
+	err := eachParam(r.URL.RawQuery, names, "", func(name, value string) error { return s.parseKeysParam(&q, name, value) })
 	s.sendKeys(w, r, q, err)
+}
+
+// pageParams returns the names of the parameters of a list or a range: its own ones, and those of its options.
+func pageParams(op core.Op, own ...string) []string {
+	return append(op.Info().Takes.AppendFlags(own), "r", "quorum", "timeout")
 }
 
 // sendKeys answers with the page of a query. refused is the error of its parser, or nil.

@@ -54,13 +54,17 @@ type params struct {
 	declinesContext bool // the answer must not have the header Dynamo-Context
 }
 
+// usualParams is enough for the names of the parameters of a request, so that their list needs no allocation.
+const usualParams = 16
+
 // parseQuery parses the query of a request for a key or a row.
 func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 	rawQuery := r.URL.RawQuery
 	if rawQuery == "" {
 		return p, nil
 	}
-	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "wait"}
+	names := append(make([]string, 0, usualParams), "r", "w", "timeout", "quorum", "repair")
+	names = append(core.Flags.AppendFlags(names), "ttl", "expires", "wait")
 	if mayDeclineContext(r.URL.Path) {
 		names = append(names, "context")
 	}
@@ -110,10 +114,6 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		p.options.Quorum, err = parseQuorum(value)
 	case "repair":
 		p.options.Repair, err = parseRepair(value)
-	case "overwrite":
-		p.options.Overwrite, err = parseFlag(name, value)
-	case "latest":
-		p.options.Latest, err = parseFlag(name, value)
 	case "ttl":
 		p.lifetime.TTL, err = parseTTL(value)
 	case "expires":
@@ -124,6 +124,10 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		var wanted bool
 		wanted, err = parseFlag(name, value)
 		p.declinesContext = !wanted
+	default:
+		if flag := p.options.FlagNamed(name); flag != nil {
+			*flag, err = parseFlag(name, value)
+		}
 	}
 	return err
 }

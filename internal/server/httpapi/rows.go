@@ -141,7 +141,7 @@ func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) parseRange(r *http.Request) (rules.RangeQuery, error) {
-	names := []string{"from", "to", "prefix", "reverse", "limit", "cursor", "latest", "r", "quorum", "timeout"}
+	names := pageParams(core.OpRange, "from", "to", "prefix", "reverse", "limit", "cursor")
 	if patternOf(r.URL.Path) == rowsPrefix {
 		names = append([]string{"row"}, names...) // for the error about an unknown parameter
 	}

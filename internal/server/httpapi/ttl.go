@@ -81,7 +81,7 @@ func (s *Server) doTTL(w http.ResponseWriter, r *http.Request, c *keyRequest, re
 	if e = rules.ExpiryOf(c.Op, &result, time.Now()); result.Code == core.CodeOK && !e.Exists {
 		result.Code, result.Outcome = core.CodeNotFound, core.NotWritten
 	}
-	if !rules.IsGuarded(c.Op) {
+	if !c.Op.IsGuarded() {
 		h := head{}
 		h.result(&c.Request, &result)
 		h.setIn(w.Header())

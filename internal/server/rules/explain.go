@@ -10,19 +10,11 @@ import (
 )
 
 // Explain returns a sentence that says why a request failed and what the client can do.
-func Explain(op core.Op, r core.Result) string {
-	if op == core.OpGuardedWrite {
-		return ExplainTo(op, r, "read the key; the write can still take effect while its condition holds")
-	}
-	if op == core.OpUpdate {
-		return ExplainTo(op, r, "do not retry an increment, because it can count twice; you may retry other changes")
-	}
-	return ExplainTo(op, r, "read the key, or retry the write with the same idempotency key")
-}
+func Explain(op core.Op, r core.Result) string { return ExplainTo(op, r, op.Info().Retry.Advice()) }
 
 // ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
 func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
-	if IsGuarded(op) {
+	if op.IsGuarded() {
 		return explainGuarded(op, r, ifUnknown)
 	}
 	if r.Code == core.CodeSetTooLarge && (op == core.OpUpdate || op == core.OpRestore) {

@@ -9,11 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// IsGuarded reports whether an operation is about guarded keys.
-func IsGuarded(op core.Op) bool {
-	return op == core.OpGuardedGet || op == core.OpGuardedWrite || op == core.OpGuardedList
-}
-
 // DatabaseOf returns the database of guarded keys that a client has named, or a *Refused.
 func DatabaseOf(n uint64) (uint8, error) {
 	if n < 1 || n > core.MaxDatabase {
@@ -65,17 +60,13 @@ func GuardedTooLarge() error {
 	return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, the limit of a guarded key", core.MaxGuardedBytes)}
 }
 
-// checkGuarded refuses a large value, and the options of ordinary keys.
+// checkGuarded refuses a large value and a context.
 func checkGuarded(q *core.Request) error {
-	switch o := &q.Options; {
+	switch {
 	case q.Size() > core.MaxGuardedBytes:
 		return GuardedTooLarge()
-	case o.R != 0 || o.W != 0 || o.Quorum != core.QuorumDefault || o.Repair != core.RepairBackground:
-		return Invalidf("r, w, quorum and repair do not apply to guarded keys; a majority of the owners decides each request")
-	case o.Overwrite || o.Latest || q.HasContext:
-		return Invalidf("contexts, latest and overwrite do not apply to guarded keys, which have no siblings; use a condition with a version")
-	case !o.WriteID.IsZero():
-		return Invalidf("a write of a guarded key has no idempotency key; if its outcome is unknown, read the key")
+	case q.HasContext:
+		return Invalidf("contexts do not apply to guarded keys, which have no siblings; use a condition with a version")
 	}
 	return nil
 }

@@ -90,10 +90,11 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; the name of a collection has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
 		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
-	case q.Options.Latest && !q.Values:
-		return KeysPage{}, core.Result{}, Invalidf("latest is only allowed for a list with values")
 	case q.Database > core.MaxDatabase:
 		return KeysPage{}, core.Result{}, invalidDatabase(q.Database)
+	}
+	if err := checkOptions(core.OpListKeys, &q.Options); err != nil && !q.Values {
+		return KeysPage{}, core.Result{}, err
 	}
 	st := b.Status()
 	l := st.Layouts.Reading()

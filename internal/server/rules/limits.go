@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -55,8 +56,8 @@ func (l Limits) Check(q *core.Request) error {
 	if q.Size() > l.MaxValueBytes {
 		return l.TooLarge()
 	}
-	if IsGuarded(q.Op) {
-		return checkGuarded(q)
+	if q.Op.IsGuarded() {
+		return cmp.Or(checkGuarded(q), checkOptions(q.Op, &q.Options))
 	}
 	if q.Options.R != 0 {
 		if err := l.CheckReplicas("r", q.Options.R); err != nil {
@@ -68,7 +69,20 @@ func (l Limits) Check(q *core.Request) error {
 			return err
 		}
 	}
-	return checkCausality(q)
+	return cmp.Or(checkOptions(q.Op, &q.Options), checkCausality(q))
+}
+
+// checkOptions returns a *Refused unless an operation takes all options that are set.
+func checkOptions(op core.Op, o *core.Options) error {
+	given := o.Given()
+	err := op.CheckOptions(given)
+	if err == nil && op == core.OpGet && o.Typed {
+		err = core.OpGetFields.CheckOptions(given)
+	}
+	if err != nil {
+		return Invalidf("%v", err)
+	}
+	return nil
 }
 
 // KeyOf returns the key of a client's request, or a *Refused. A key may have any bytes.
@@ -118,19 +132,9 @@ func ParseContext(token string, key core.Key) (version.Clock, error) {
 	return BindContext(c, key)
 }
 
-// checkCausality checks the combination of context, overwrite, repair and operation.
+// checkCausality checks the combination of context, overwrite, repair and quorum.
 func checkCausality(q *core.Request) error {
 	switch {
-	case !q.Op.IsWrite() && q.Options.Overwrite:
-		return Invalidf("overwrite is only allowed for writes")
-	case q.Op != core.OpPut && q.Op != core.OpUpdate && q.Options.Expires != 0:
-		return Invalidf("ttl and expires are only allowed for puts, and for changes of counters, sets and maps")
-	case q.Options.Latest && (q.Op.IsWrite() || q.Options.Typed):
-		return Invalidf("latest is only allowed for reads of values; counters, sets and maps have no siblings")
-	case (q.Op == core.OpList || q.Op == core.OpRange) && q.Options.Repair == core.RepairBlocking:
-		return Invalidf("repair=blocking is only allowed for reads of a single key")
-	case q.Op != core.OpGet && q.Options.Repair == core.RepairBlocking:
-		return Invalidf("repair=blocking is only allowed for reads; W replicas have stored a write when it returns")
 	case q.Options.Repair == core.RepairBlocking && q.Options.Quorum == core.QuorumSloppy:
 		return Invalidf("repair=blocking and quorum=sloppy contradict each other: " +
 			"only owners vote in a blocking read; use one of them")

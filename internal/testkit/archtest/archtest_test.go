@@ -23,7 +23,9 @@ func groups() [][]string {
 		{"internal/model"},
 		{"internal/calc"},
 		{lastWithoutIO},
-		{"internal/public", "store"},
+		{"internal/request"},
+		{"store"},
+		{"internal/calls"},
 		{"internal/osutil"},
 		{"internal/auth"},
 		{"api"},
@@ -49,7 +51,8 @@ func importers() map[string][]string {
 		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
 		"internal/server/httpapi":  {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
 		"internal/host/testaccess": {"."},                                                                                                // and tests
-		"internal/public/opaque":   {"internal/public", "store", "client", "."},
+		"internal/model/box":       {"store", "internal/calls"},
+		"internal/request":         {"store", "internal/calls"},
 		"api/dynamo/v1":            {"internal/net/transport", "internal/server", "client", "internal/testkit", "test", "examples"},
 	}
 }
@@ -164,6 +167,8 @@ func TestCheck(t *testing.T) {
 		{"internal/nowhere", ``, "move internal/nowhere into a folder of groups()"},
 		{"internal/model/id", imports("internal/calc/phi"), "may not import internal/calc/phi"},
 		{"internal/machine/handoff", imports("internal/machine/replica"), "may not import internal/machine/replica"},
+		{"store", imports("internal/calls"), "may not import internal/calls"},
+		{"client", imports("internal/model/box"), "may not import internal/model/box"},
 		{"client", imports("internal/storage/pebble"), "may not import internal/storage/pebble"},
 		{"internal/host/metrics", imports("internal/machine/node"), "may not import internal/machine/node"},
 		{"cmd/dynamo", imports("internal/testkit/memconn"), "may not import internal/testkit/memconn"},

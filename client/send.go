@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	crand "crypto/rand"
+	"errors"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// sender sends the requests of a client's calls to the nodes. It implements calls.Sender.
+type sender struct{ *Client }
+
+func (s sender) Closed() <-chan struct{} { return s.ctx.Done() }
+
+func (s sender) Send(ctx context.Context, q *calls.Request) (calls.Result, error) {
+	r := s.prepare(q)
+	defer s.recycle(r)
+	if r.Op == core.OpWatch {
+		r.via = s.detours.nodeFor(*r.Collection)
+	}
+	reply, err := s.do(ctx, r)
+	cutOff := reply.GetWatch().GetCutOff() || reply.GetFailure().GetReason() == dynamov1.Reason_REASON_QUORUM
+	if r.Op == core.OpWatch && cutOff {
+		s.seekDetour(r) //nolint:contextcheck // the search outlives this request
+	}
+	if err != nil {
+		return calls.Result{State: stateOf(reply.GetFailure().GetPresent())}, err
+	}
+	result, err := r.decode(reply)
+	if err == nil {
+		return result, nil
+	}
+	if _, ok := errors.AsType[*Error](err); !ok {
+		err = malformed(r, err)
+	}
+	return calls.Result{}, err
+}
+
+// prepare returns a request with a copy of q, and with an ID if it writes an ordinary key.
+func (c *Client) prepare(q *calls.Request) *request {
+	r := c.requests.Get().(*request)
+	r.Request, r.key = *q, append(r.key, q.Key...)
+	if q.Op.IsWrite() && !q.Op.IsGuarded() && q.WriteID.IsZero() {
+		_, _ = crand.Read(r.WriteID[:]) // crypto/rand never returns an error
+	}
+	if q.Context != nil {
+		r.context = calls.UnwrapContext(q.Context).AppendBinary(r.context)
+	}
+	for _, name := range q.Names {
+		r.names = append(r.names, []byte(name))
+	}
+	if q.Op == core.OpUpdate {
+		r.update = r.updateMessage()
+		r.updateBytes = r.update.SizeVT() - len(r.context)
+	}
+	switch q.Op.Info().Retry {
+	case core.RetryNever:
+		r.once = !q.Hedged
+	case core.RetryUnlessIncrement:
+		r.once = q.Update.Counts()
+	case core.RetryAlways, core.RetryWithKey:
+	}
+	return r
+}
+
+// recycle returns the request to the pool, unless an attempt still uses it.
+func (c *Client) recycle(r *request) {
+	if r.unanswered > 0 {
+		r.abandon()
+		return
+	}
+	clear(r.tried)
+	*r = request{key: r.key[:0], context: r.context[:0], attempts: attempts{answers: r.answers, timer: r.timer, tried: r.tried[:0]}}
+	c.requests.Put(r)
+}

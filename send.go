@@ -1,0 +1,207 @@
+package dynamo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// sender executes the requests of a node's calls in this process. It implements calls.Sender.
+type sender struct {
+	*Node
+	list rules.Lister
+}
+
+func (s sender) Closed() <-chan struct{} { return s.Done() }
+
+func (s sender) Send(ctx context.Context, q *calls.Request) (calls.Result, error) {
+	var r calls.Result
+	var e *Error
+	if q.Op.HasPages() {
+		r, e = s.sendPage(ctx, q)
+	} else {
+		r, e = s.sendSingle(ctx, q)
+	}
+	if e != nil {
+		e.RequestID = q.RequestID
+		return calls.Result{State: r.State}, e
+	}
+	return r, nil
+}
+
+// sendSingle executes a request for one key or row.
+func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result, *Error) {
+	r, err := translate(q, s.service.Limits())
+	if err != nil {
+		return calls.Result{}, refused(q.Op, err)
+	}
+	if errors.Is(ctx.Err(), context.Canceled) { // the node would begin the request before it looks at ctx
+		return calls.Result{}, calls.NotExecuted(q, context.Canceled, "")
+	}
+	result, err := s.execute(ctx, r, q)
+	if err != nil {
+		e := s.unavailable(q.Op.String(), err)
+		e.Outcome = outcomeOf(q.Op, core.NotWritten)
+		return calls.Result{}, e
+	}
+	result = rules.AsValue(r, result)
+	quorum := calls.ReportQuorum(q, result.Acknowledged, result.Fallbacks, result.Required)
+	readsMissingKey := result.Code == core.CodeNotFound && (q.Op == core.OpGet || q.Op == core.OpGuardedGet)
+	if result.Code != core.CodeOK && !readsMissingKey {
+		return s.failure(ctx, q, r.Key, &result)
+	}
+	out, e := resultOf(q, r.Key, &result)
+	out.Quorum = quorum
+	return out, e
+}
+
+// translate returns the request that the machines get, or a *rules.Refused.
+func translate(q *calls.Request, limits rules.Limits) (r *core.Request, err error) {
+	r = &core.Request{Op: q.Op.Base(), Options: q.Options, BeginBy: core.Never} // if the node stands still, its caller does too
+	if q.Collection == nil {
+		r.Key, err = rules.KeyOf(q.Key)
+	} else {
+		r.Key, err = limits.RowOf(*q.Collection, []byte(q.Key))
+	}
+	if err == nil && q.Context != nil {
+		r.Context, err = rules.BindContext(calls.UnwrapContext(q.Context), r.Key)
+		r.HasContext = true
+	}
+	return r, cmp.Or(err, setArguments(r, q), limits.Check(r))
+}
+
+// setArguments gives r the arguments of the operation of q.
+func setArguments(r *core.Request, q *calls.Request) (err error) {
+	database := q.DatabaseOrNone()
+	write := core.GuardedWrite{If: q.If.Kind, Version: q.If.Version, Losses: q.Losses}
+	switch q.Op {
+	case core.OpPut:
+		r.Value = q.Value
+		r.Options.Expires, err = q.Lifetime.End(time.Now())
+	case core.OpUpdate:
+		r.Update = new(q.Update)
+		r.Update.Detach() // the request may outlive its call
+		r.Options.Expires, err = q.Lifetime.End(time.Now())
+	case core.OpGetFields:
+		r.Options.Typed = true
+	case core.OpGetExpiry, core.OpGuardedGetExpiry:
+		rules.ReadExpiry(r, database)
+	case core.OpSetExpiry, core.OpGuardedSetExpiry:
+		err = rules.SetExpiry(r, database, q.Lifetime, time.Now())
+	case core.OpGuardedGet, core.OpGuardedDelete:
+		r.Guarded = &core.Guarded{Database: database, Write: write}
+	case core.OpGuardedWrite:
+		err = rules.SetGuardedValue(&write, q.Value, q.Lifetime, time.Now())
+		r.Guarded = &core.Guarded{Database: database, Write: write}
+	default: // a get or delete has no arguments
+	}
+	return err
+}
+
+// execute gives the node r, which is the translation of q. A get that waits is repeated.
+func (s sender) execute(ctx context.Context, r *core.Request, q *calls.Request) (core.Result, error) {
+	timeout := cmp.Or(q.Timeout, s.service.Limits().DefaultTimeout(r))
+	if q.Wait == nil {
+		return s.service.Do(ctx, r, within(ctx, timeout))
+	}
+	watches, err := s.service.Watches()
+	if err != nil {
+		return core.Result{}, err
+	}
+	waiter, err := watches.Admit(rules.WaitingClient{})
+	if err != nil {
+		return core.NotExecuted(core.CodeOverloaded), nil
+	}
+	defer waiter.Close()
+	result, err := waiter.Await(ctx, r, rules.WaitWhile(q.Wait.Tag, q.Wait.For), func(again *core.Request) core.Result {
+		return backend{s.service}.Do(ctx, again, within(ctx, timeout))
+	})
+	if ctx.Err() != nil {
+		result = core.NotExecuted(core.CodeTimeout)
+	}
+	return result, err
+}
+
+// maxMargin limits the time by which a request ends before the deadline of its context. So the
+// caller gets the error of the request, which says how many replicas answered.
+const maxMargin = 5 * time.Millisecond
+
+// within returns the timeout of a request, or the time until a little before the deadline of ctx if
+// that is shorter.
+func within(ctx context.Context, timeout time.Duration) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return timeout
+	}
+	left := time.Until(deadline)
+	return min(timeout, left-min(maxMargin, left/10))
+}
+
+// failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.
+func (s sender) failure(ctx context.Context, q *calls.Request, key core.Key, r *core.Result) (out calls.Result, e *Error) {
+	e = failed(ctx, q.Op.Base(), *r)
+	if r.Code == core.CodeStopped {
+		e.Cause = s.Err()
+	}
+	if open := rules.OpenBreakers(backend{s.service}, key, r.Code); len(open) > 0 {
+		e.Detail, e.Cause = e.Detail+rules.ExplainBreakers(open), errors.Join(e.Cause, ErrBreakerOpen)
+	}
+	if q.Present && r.Code == core.CodeConditionFailed && rules.IsReadable(r.Guarded) {
+		out.State = stateOf(r.Guarded)
+	}
+	return out, e
+}
+
+// resultOf converts the result of a request for a key that has succeeded.
+func resultOf(q *calls.Request, key core.Key, r *core.Result) (out calls.Result, _ *Error) {
+	wantsContext := q.Remember != nil
+	switch q.Op {
+	case core.OpGet:
+		var few [2]rules.Shown // saves an allocation, because most keys have one value
+		out.Values, wantsContext = versionsOf(rules.Show(few[:0], r.Set)), true
+	case core.OpPut, core.OpDelete:
+		wantsContext = true
+	case core.OpGetFields:
+		out.Type, out.Fields = types.Read(r.Set, time.Now().UnixNano())
+		for i := range out.Fields {
+			out.Fields[i].Value = bytes.Clone(out.Fields[i].Value) // the caller may change it
+		}
+	case core.OpUpdate:
+		out.Number = r.Number
+	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedDelete:
+		if r.Code == core.CodeNotFound {
+			return calls.Result{State: new(calls.State)}, nil
+		}
+		out.State = stateOf(r.Guarded)
+	default: // an expiry
+		e := rules.ExpiryOf(q.Op.Base(), r, time.Now())
+		if !e.Exists {
+			return out, calls.NotExecuted(q, ErrKeyNotFound, "")
+		}
+		return calls.Result{State: &calls.State{Expires: e.At, Left: e.Left}}, nil
+	}
+	if wantsContext {
+		out.Context = calls.WrapContext(version.ContextAt(uint64(key.Position()), r.Context))
+	}
+	return out, nil
+}
+
+func stateOf(v *core.GuardedValue) *calls.State {
+	return &calls.State{Version: v.Version, Data: bytes.Clone(v.Data), Expires: v.Expires}
+}
+
+func versionsOf(shown []rules.Shown) []Version {
+	out := make([]Version, len(shown))
+	for i, v := range shown {
+		calls.SetVersion(&out[i], bytes.Clone(v.Data), v.Clock, v.Timestamp, v.Expires)
+	}
+	return out
+}

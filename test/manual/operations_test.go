@@ -1,0 +1,31 @@
+package manual
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/generated"
+)
+
+// TestDocumentedOperations checks the manual's table of operations against that of the code.
+func TestDocumentedOperations(t *testing.T) {
+	const explainedAbove = core.OptionQuorum | core.OptionWriteID | core.OptionDatabase
+	table := generated.NewTable("operation", "name", "right", "further options", "after `unknown`, or without an answer")
+	for base := range core.Op(core.Ops) {
+		for op := range core.Op(core.OpsWithVariants) {
+			info := op.Info()
+			if op.Base() != base || info.Title == "" {
+				continue
+			}
+			var options []string
+			for option := range (info.Takes &^ explainedAbove).All {
+				for name := range strings.SplitSeq(strings.ReplaceAll(option.GoName(), " and ", ", "), ", ") {
+					options = append(options, generated.Code(name))
+				}
+			}
+			table.Add(info.Title, generated.Code(info.Name), generated.Code(info.Right.String()), strings.Join(options, ", "), info.Retry.Advice())
+		}
+	}
+	generated.Part(t, root+"/docs/errors.md", "operations", table.String(), *update)
+}
