@@ -16,6 +16,8 @@ type Request struct {
 	To  ResultReceiver // gets the result from the shell; machines ignore it
 	Op  Op
 	Key Key
+	// Prefetched is set by the shell when it has read the record of the key in advance. Machines ignore it.
+	Prefetched bool
 
 	// The arguments of the operations. Each has its own type, so nothing is decoded on the way.
 	Value   []byte        // of OpPut

@@ -81,9 +81,9 @@ func (w *writer) link() {
 	}
 }
 
-// separate says that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
+// persistNewLife writes that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
 // life would give the old TTL to the new one.
-func (w *writer) separate() {
+func (w *writer) persistNewLife() {
 	wasEmptied := func(l version.Span) bool { return l.Life.IsCollection() && l.Expires > w.content.at }
 	if w.begins() && slices.ContainsFunc(w.content.spans, wasEmptied) && !bug.On(bug.JoinEmptied) {
 		w.writes = append(w.writes, w.stamp.endOf(w.life))
@@ -114,7 +114,7 @@ func (w *writer) spares(v *version.Version) bool {
 // end sets when a key ends. It writes one version without data for each life that has not ended, and replaces only
 // the ends of these lives.
 //
-// The result has no Delta, so all owners get the whole key. One that has dropped the data at an earlier end needs it.
+// The result has no Delta, because an owner that has dropped the data at an earlier end needs the whole key.
 func end(set version.Siblings, s Stamp) Result {
 	if !s.Lives || bug.On(bug.EndWritesAgain) {
 		return writeAgain(set, s)

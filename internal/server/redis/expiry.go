@@ -29,7 +29,7 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 		return
 	}
 	r.then = func(r *request) {
-		expired := r.typ() == types.None && types.HasExpired(r.result.Set, true)
+		expired := r.typ() == types.None && types.HasContent(r.result.Set, true)
 		r.result.Set = version.Siblings{} // the reply is that of the get
 		if expired {
 			remove(r)
@@ -52,10 +52,14 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 			return
 		}
 		previous, unconditional := c.session.server.returnsPrevious(), len(args) == 3
+		if previous && unconditional && !e.IsPast(now()) {
+			c.extend(e.At)
+			return
+		}
 		c.read(func(r *request) {
 			switch {
 			case r.typ() == types.None:
-				if e.IsPast(now()) && unconditional && types.HasExpired(r.result.Set, false) {
+				if e.IsPast(now()) && unconditional && types.HasContent(r.result.Set, false) {
 					r.removeAt(e, false)
 				}
 			case !only.Allow(types.Ends(r.result.Set, now()), e.At):
@@ -72,6 +76,14 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 		})
 		c.reply = replyFound
 	}
+}
+
+// extend starts to set an expiry that depends on nothing. The coordinator's read finds out whether the key exists.
+func (c *call) extend(at int64) {
+	c.reply = func(c *call, w *writer) { w.truth(c.first.result.Number > 0) }
+	r := c.add(c.key)
+	r.Op, r.Update, r.Options = core.OpUpdate, types.EndUpdate(), core.Options{Expires: at, IfExists: true}
+	r.start(&r.Request)
 }
 
 // persist replies 1 if the key still had an end when it was changed. Another client may have removed it since the read.
