@@ -33,7 +33,11 @@ func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) stri
 		name string
 		is   bool
 	}{
-		{"typed", o.Typed}, {"context", hasContext && op != core.OpGet}, {"overwrite", o.Overwrite}, {"previous", o.Previous}, {"ends", o.Expires != 0},
+		{"typed", o.Typed},
+		{"context", hasContext && op != core.OpGet},
+		{"overwrite", o.Overwrite},
+		{"previous", o.Previous},
+		{"ends", o.Expires != 0},
 		{"if it exists", o.IfExists},
 	} {
 		if part.is {
