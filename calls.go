@@ -11,7 +11,7 @@ import (
 // Put stores a value and returns a context that covers it and all that c covers. The value
 // replaces what c covers, which the caller has read before. With a nil c it replaces nothing and
 // becomes a sibling of the stored values, so the 101st such put fails with ErrTooManySiblings. With
-// [Overwrite] it replaces all values that the coordinator has stored.
+// [Overwrite] it replaces all values that a read quorum stores.
 //
 // After an error, its Outcome says whether the value may still appear.
 func (n *Node) Put(ctx context.Context, key string, value []byte, c *Context, options ...Option) (*Context, error) {
@@ -19,7 +19,7 @@ func (n *Node) Put(ctx context.Context, key string, value []byte, c *Context, op
 }
 
 // Delete deletes the values that c covers. With a nil c it needs [Overwrite], and deletes all values
-// that the coordinator has stored. Values that c does not cover remain. It is no error if the key
+// that a read quorum stores. Values that c does not cover remain. It is no error if the key
 // does not exist.
 func (n *Node) Delete(ctx context.Context, key string, c *Context, options ...Option) (*Context, error) {
 	return n.calls.Delete(ctx, key, c, options...)

@@ -11,7 +11,7 @@ import (
 // Put stores value under key and returns a context that covers it. seen is the context of
 // the versions that the new value replaces. With a nil context the value becomes a sibling
 // of the stored versions, so the 101st such put fails with ErrTooManySiblings. With
-// [Overwrite] it replaces all versions that the coordinator has stored.
+// [Overwrite] it replaces all versions that a read quorum stores.
 //
 // The Outcome of an error says whether the value may have been stored.
 func (c *Client) Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error) {
