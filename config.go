@@ -31,8 +31,8 @@ type Config struct {
 	// (default 2).
 	W int
 	// Default quorum: sloppy, strict or each; with sloppy, fallbacks may act for unreachable
-	// owners; with strict, only owners count; each needs a strict quorum in every datacentre
-	// (default sloppy).
+	// owners; with strict, only owners count; with each, a request needs a strict quorum in
+	// every datacentre (default sloppy).
 	//
 	// Fallbacks keep writes going while any W nodes can be reached. They deliver to the owners
 	// what these have missed. A request can choose another quorum.
@@ -296,8 +296,8 @@ type AdmissionConfig struct {
 	MaxSlots int
 	// Number of latest requests for the p99 latency, between 10 and 100000 (default 1000).
 	Window int
-	// Limit for background work, in bytes a second; the limit divided by Admission.MaxSlots must
-	// be at least 65536, or 0 (the latency of requests sets the rate).
+	// Limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an
+	// equal share, which must be at least 65536, or 0 (the latency of requests sets the rate).
 	//
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64

@@ -32,7 +32,7 @@ type ChangeResult struct {
 type Move struct {
 	Node        string
 	Gets, Gives int
-	Bytes       int64 // that it must copy, as an estimate
+	Bytes       int64 // an estimate of the bytes that the node must copy
 }
 
 // ChangeOption changes how the cluster is changed.

@@ -53,7 +53,7 @@ type Status struct {
 
 // Availability says whether a node's clients can read and write, and how many more nodes may fail.
 type Availability struct {
-	Summary string // all of it in one line, for people
+	Summary string // the availability in one line, for people
 	// Available means that reads and writes with the node's settings work for all keys, also for guarded ones. Reduced
 	// means that some work only because of Config.MinR or Config.MinW.
 	Available, Reduced bool

@@ -5,7 +5,7 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 func requestFamilies(r *Reading) []family {
 	ops := core.AsRequest.Ops()
 	return []family{
-		durations("request_duration_seconds", "Time from the arrival of a client's request to its answer. The op update changes a counter, set or map, and guarded_write puts or deletes a guarded key. A page of rows that skips deleted ones can count as several of the op range.",
+		durations("request_duration_seconds", "Time from the arrival of a client's request to its answer. The op update changes a counter, set or map, and guarded_write puts or deletes a guarded key. One page of rows can count as several requests with the op range, if deleted rows had to be skipped.",
 			[]string{"op"}, func(emit emitHistogram) {
 				for _, op := range ops {
 					emit(&r.Counters.Durations[op], op.String())

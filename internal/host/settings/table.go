@@ -56,7 +56,7 @@ func replication() []Setting {
 		setting("W", "w", 2, atLeast(1),
 			"replicas that must store a write, %s and at most N; dynamo layout set overrides it"),
 		setting("Quorum", "quorum", "sloppy", oneOf("sloppy", "strict", "each"),
-			"default quorum: %s; with sloppy, fallbacks may act for unreachable owners; with strict, only owners count; each needs a strict quorum in every datacentre"),
+			"default quorum: %s; with sloppy, fallbacks may act for unreachable owners; with strict, only owners count; with each, a request needs a strict quorum in every datacentre"),
 		setting("MinR", "min-r", 0, atLeast(0),
 			"fewest replicas with which a read succeeds if no more can be reached, %s and at most R; 0 means R"),
 		setting("MinW", "min-w", 0, atLeast(0),
@@ -181,7 +181,7 @@ func background() []Setting {
 		setting("Admission.Window", "admission-window", slots.Window, between(admission.MinSamples, 100_000),
 			"number of latest requests for the p99 latency, %s"),
 		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("the latency of requests sets the rate", atLeast(int64(MinSlotBytes))),
-			"limit for background work, in bytes a second; the limit divided by Admission.MaxSlots must be %s"),
+			"limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an equal share, which must be %s"),
 
 		setting("Room.Enabled", "room-enabled", true, nil,
 			"measure the free space of the disk or memory, and refuse writes if it is full"),

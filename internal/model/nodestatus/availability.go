@@ -12,10 +12,11 @@ import (
 
 // Availability says whether clients of this node can read and write, and how many more nodes may fail.
 type Availability struct {
-	Summary string `json:"summary"` // all of it in one line, for people
+	Summary string `json:"summary"` // the availability in one line, for people
 	// Available means that reads and writes with the node's settings work for all keys, also for guarded ones.
 	Available bool `json:"available"`
-	// Ordinary means the same without guarded keys. Both are false if the node refuses all TTLs because of its clock.
+	// Ordinary means that reads and writes with the node's settings work for all ordinary keys. This field and Available are
+	// false if the node refuses all TTLs because of its clock.
 	Ordinary bool `json:"ordinary"`
 	// Reduced means that some reads or writes work only with a reduced quorum.
 	Reduced bool    `json:"reduced,omitzero"`

@@ -30,7 +30,7 @@ type Move struct {
 	Node  string `json:"node"`
 	Gets  int    `json:"gets"`  // partitions
 	Gives int    `json:"gives"` // partitions
-	Bytes int64  `json:"bytes"` // that it must copy, as an estimate
+	Bytes int64  `json:"bytes"` // an estimate of the bytes that the node must copy
 }
 
 // Rates says how much a layout change has to copy, and how fast.

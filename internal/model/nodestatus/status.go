@@ -28,7 +28,7 @@ type Status struct {
 	Advice       Advice        `json:"advice,omitzero"`
 	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
-	// NotJoined says why this node does not join the cluster of a seed, and what to do.
+	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
 	NotJoined       string `json:"not_joined,omitempty"`
 	UnderReplicated bool   `json:"under_replicated"` // there are fewer than N nodes
 	Reachable       int    `json:"reachable"`        // other members that have answered recently
@@ -38,7 +38,7 @@ type Status struct {
 	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
 	ClockTied         bool        `json:"clock_tied,omitzero"` // the offset exceeds 10 s, but half of the members share this clock
 	Transition        Transition  `json:"transition"`
-	UnownedPartitions int         `json:"leftovers"` // partitions with unowned keys on this node
+	UnownedPartitions int         `json:"leftovers"` // partitions that this node does not own, but of which it still has keys
 	AntiEntropy       AntiEntropy `json:"anti_entropy"`
 	Hints             Hints       `json:"hints"`
 	ReadRepair        ReadRepair  `json:"read_repair"`
@@ -56,7 +56,7 @@ type Status struct {
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
 	// all=true in the cluster.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
-	// Unanswered has the members whose overdue keys and client certificates are missing in spite of all=true.
+	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys and client certificates are missing.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
@@ -126,7 +126,7 @@ type Layout struct {
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`   // N
 	R          int    `json:"r,omitzero"` // the read quorum of requests that do not choose their own; absent without a layout
-	W          int    `json:"w,omitzero"` // like R
+	W          int    `json:"w,omitzero"` // the write quorum of requests that do not choose their own; absent without a layout
 	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
 	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
 	Fallbacks int `json:"fallbacks,omitzero"`

@@ -97,7 +97,7 @@ type Sibling struct {
 	Timestamp time.Time         `json:"timestamp"`
 	Tombstone bool              `json:"tombstone"`
 	Expires   time.Time         `json:"expires,omitzero"`   // when the value expires; absent if it never does
-	SetsEnd   bool              `json:"sets_end,omitempty"` // a tombstone that only says when others expire
+	SetsEnd   bool              `json:"sets_end,omitempty"` // a tombstone that only records when other versions expire
 	Ended     bool              `json:"ended,omitempty"`    // the value has expired, by the clock of the node
 	Dropped   bool              `json:"dropped,omitempty"`  // the value has expired, and its data is removed
 	Bytes     int               `json:"bytes"`
@@ -106,6 +106,6 @@ type Sibling struct {
 
 // Dot names one write.
 type Dot struct {
-	Actor   string `json:"actor"` // node~epoch
+	Actor   string `json:"actor"` // node~epoch: the node that made the write, and an epoch that changes when it restarts
 	Counter uint64 `json:"counter"`
 }

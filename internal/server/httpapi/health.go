@@ -21,7 +21,7 @@ type healthJSON struct {
 	WaitsFor string `json:"waits_for,omitempty"` // why the node does not serve, such as a valid certificate
 	Room     string `json:"room,omitempty"`      // low or full, if little space is left; a full node passes writes to others
 	Isolated bool   `json:"isolated,omitempty"`  // the node reaches no other member
-	// NotJoined says why this node does not join the cluster of a seed, and what to do.
+	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
 	NotJoined string `json:"not_joined,omitempty"`
 	// Reachable is the number of other members that the node reaches. It is absent if the request has no peers parameter.
 	Reachable *int               `json:"reachable,omitempty"`

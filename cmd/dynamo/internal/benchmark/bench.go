@@ -73,7 +73,7 @@ func newBench() *cobra.Command {
 		Short: "Run a benchmark on a cluster",
 		Long: `Write keys, run a workload on them and measure it. --addr names nodes of the
 cluster. With --self the command starts a cluster of its own, with processes on
-this machine, and removes it afterwards. In another cluster it overwrites the
+this machine, and removes it afterwards. Without --self it overwrites the
 keys user000000000000 and following, or with --job keys that begin with bench:.
 They stay there, unless you use --clean.
 
@@ -102,10 +102,10 @@ JSON values. Each job has its own defaults for --keys and --value-size.
 The report has the CPU time and the memory of each node, from its metrics. If a
 node does not provide them, the report says so.
 
-With --self the command also accepts the settings of 'dynamo serve', except for
-names and places, and passes them to each node. Example: --engine memory. The
-faults --kill-at, --restart-at, --stop-at and --cont-at affect one of these
-nodes.`,
+With --self the command also accepts most settings of 'dynamo serve', such as
+--engine memory, and passes them to each node. It does not accept those that
+differ between nodes, such as --id, --listen and --data. The faults --kill-at,
+--restart-at, --stop-at and --cont-at affect one of these nodes.`,
 		Example: `  dynamo bench --self
   dynamo bench --self --job login
   dynamo bench --self --engine memory --op get --value-size 100 --json

@@ -36,8 +36,8 @@ with the reason, and the nodes that refill an empty disk.
 STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
 'spare' (it has no partitions until it replaces another node).
 
-The layout is also stable before a new node has joined. So after you start one,
-give --wait the number of nodes that you expect.`,
+The layout is also stable before a new node has joined. So after you start a
+node, use --wait together with --nodes, the number of nodes that you expect.`,
 		Example: `  dynamo layout
   dynamo layout --wait --nodes 4
   dynamo layout --json | jq -r '.waits_for[]?.node'`,
@@ -97,8 +97,8 @@ The nodes copy what they lack, and clients continue meanwhile. R and W then hold
 for all nodes, whatever their own settings are. Requests can still choose their
 own R and W.
 
-With a number for each datacentre, each gets its own copies of every key, and
-serves its clients alone; docs/datacentres.md has more.
+With a number for each datacentre, every datacentre gets its own copies of all
+keys, and serves its clients from these copies; docs/datacentres.md has more.
 
 --fallbacks limits the nodes that may store a write for unreachable owners, in
 the datacentre of the node that is asked. A node that is down then delays the
@@ -191,7 +191,7 @@ func newLayoutCancel() *cobra.Command {
 		Short: "Go back to the layout before the current change",
 		Long: `Cancel the current layout change. Nodes that are leaving stay, and the numbers
 of replicas and fallbacks are those from before. While the phase is 'copying',
-this takes effect at once. Later the partitions are copied back.
+this takes effect at once. In a later phase, the partitions must be copied back.
 
 You cannot cancel a removal, a change of a node's weight or zone, or the change
 that gives a datacentre its own replicas.`,

@@ -60,8 +60,9 @@ the command is interrupted, run it again: nothing is doubled.
 
 A bad line, such as one with an unknown field or with the key of an earlier one,
 is listed with its number and cause. The other lines are imported, and the exit
-code is 2. The command stops at the 1000th bad line, and where it cannot tell
-the end of an object. --dry-run finds bad lines before anything is written.
+code is 2. The command stops at the 1000th bad line. It also stops if it cannot
+find the end of a JSON object, for example because a quote or brace is missing.
+--dry-run finds bad lines before anything is written.
 
 To find repeated keys, the command uses a temporary file of up to 100 bytes for
 each key.`

@@ -30,9 +30,9 @@ func newMapGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY [FIELD]",
 		Short: "Print the fields of a map, or the value of one",
-		Long: `Print a line for each field, with a tab between its name and its value. What is
-no plain text is printed in double quotes, so scripts should read --json. With
-FIELD, print only its value, without changes, as 'dynamo get' does.
+		Long: `Print a line for each field, with a tab between its name and its value. A name
+or value that is not plain text is printed in double quotes, so scripts should
+read --json. With FIELD, print only its value, unchanged, as 'dynamo get' does.
 
 If the map or FIELD is not found, the exit code is 1. A map without fields does
 not exist.`,
@@ -62,8 +62,8 @@ func newMapPut() *cobra.Command {
 input. With --file, read it from a file. For several fields in one step, use
 'dynamo map change'.
 
-The node's limit for values applies to the change as JSON, in which a value that
-is no text is a third larger.`,
+The node's limit for values applies to the whole change, encoded as JSON. A
+value that is not UTF-8 is sent in base64, which makes it a third larger.`,
 		Example: `  dynamo map put user/7 name Ada
   dynamo map put user/7 photo --file photo.jpg
   dynamo map put session/9f2c theme dark --ttl 30m`,

@@ -26,8 +26,9 @@ func newSetGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY [MEMBER]",
 		Short: "Print the members of a set, or check for one",
-		Long: `Print the members of a set in order, one on each line, or only MEMBER. One that
-is no plain text is printed in double quotes, so scripts should read --json.
+		Long: `Print the members of a set in order, one on each line, or only MEMBER. A member
+that is not plain text is printed in double quotes, so scripts should read
+--json.
 
 If the set or MEMBER is not found, the exit code is 1. A set without members
 does not exist.`,

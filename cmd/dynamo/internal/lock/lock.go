@@ -37,9 +37,9 @@ func newLock() *cobra.Command {
 		Use:   "lock NAME -- COMMAND [ARGUMENT...]",
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock NAME, and run COMMAND. The lock is a guarded (linearizable)
-key with a TTL. Renew it while the command runs, and release it when the command
-exits. The command finds the fencing token in DYNAMO_LOCK_TOKEN. Signals are
-passed on to it.
+key with a TTL. It is renewed automatically while the command runs, and released
+when the command exits. The command finds the fencing token in
+DYNAMO_LOCK_TOKEN. Signals are passed on to the command.
 
 If the lock cannot be renewed, the command and its children get SIGTERM, and
 SIGKILL before the lock can expire. Children that outlive the command are

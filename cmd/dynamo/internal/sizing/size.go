@@ -65,7 +65,7 @@ func (s *flags) register(cmd *cobra.Command) {
 	f.StringVar(&s.keys, "keys", "", "number of keys, such as 5000, 10M or 1e7 (required)")
 	f.StringVar(&s.value, "value", "", "average size of a value, such as 100 or 1KiB (required)")
 	f.StringVar(&s.key, "key", "32", "average size of a key")
-	f.BoolVar(&s.rows, "rows", false, "the keys are rows: --key has name and sort key, and a range counts as one get for each 7 rows")
+	f.BoolVar(&s.rows, "rows", false, "the keys are rows: --key is the size of collection name plus sort key, and a range counts as one get for each 7 rows")
 	f.IntVar(&s.nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&s.copies, "copies", 3, "copies of each key, as --n of the nodes; at most one on each node")
 	f.StringVar(&s.engine, "engine", "pebble", "storage engine: "+engineNames)
