@@ -56,8 +56,9 @@ const (
 	// more than 10,000 members or fields. Merge the siblings, or remove members or fields.
 	CodeSetTooLarge
 	// CodeClockTooLong means that the vector clock of the key has 1,000 entries, which is too long for another
-	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only entries
-	// whose content no longer exists count. The nodes remove these entries in the background, and their status shows what delays the removal.
+	// sibling. Read the key, and write the merged value with the context of the read. In a counter, set or map, an entry does not
+	// count while a total, member or field that was written with it exists. The nodes remove the other entries in the background,
+	// and their status shows what delays the removal.
 	CodeClockTooLong
 	// CodeNotReady means that the node does not know yet which nodes store the key, its disk hangs, or its datacentre is leaving. A request
 	// that depends on a TTL also gets this code until the node has compared its clock with its peers. Nothing was written. Ask another node.

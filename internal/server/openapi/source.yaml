@@ -621,7 +621,7 @@ paths:
       operationId: askMayStop
       tags: [cluster]
       summary: Ask whether a node may stop
-      description: If it may, no other node may stop until it is back. Otherwise the answer is `refused`.
+      description: If it may, no other node may stop until it is back, or the permission has expired while it still runs. Otherwise the answer is `refused`.
       parameters: [node, changeTimeout]
       responses:
         <<: *changeErrors
