@@ -280,10 +280,13 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	n2.joined, n2.lostDisk.notRestored = true, true // it is down, and has discarded damaged keys
 	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
-	n2.up, n2.shards = true, []*loop{{filling: true}}
+	n2.up, n2.shards = true, []*loop{{}} // it waits for the confirmation of its disk
 	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
-	n2.shards[0] = &loop{copying: true} // its new disk copies again, and a peer has only heard the old one
+	n2.shards[0] = &loop{reported: true, filling: true}
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
+	s.expect()
+	n2.shards[0] = &loop{reported: true, copying: true} // its new disk copies again, and a peer has only heard the old one
 	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.shards[0].copying = false

@@ -50,6 +50,7 @@ type loop struct {
 	diskBatch uint64  // the disk's number of the newest batch of this loop
 	ingest    *ingest // nil: none runs
 
+	reported        bool          // the shard has sent a report since its start
 	filling         bool          // the shard has reported partitions that are not filled
 	filledAt        time.Duration // when it last had such partitions
 	copying         bool          // it has reported partitions that it must copy for a layout change

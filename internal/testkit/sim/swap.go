@@ -146,9 +146,9 @@ func (p *process) isFilling() bool {
 }
 
 // willFill reports whether a node has lost its disk, or a part of it, and does not report its unfilled partitions yet. It is
-// down, or still copies them for a layout change that its old disk has let move on.
+// down, waits for the confirmation of its disk, or still copies them for a layout change that its old disk has let move on.
 func (p *process) willFill() bool {
-	return p.lostDisk.notRestored && (!p.up || slices.ContainsFunc(p.shards, func(l *loop) bool { return l.copying }))
+	return p.lostDisk.notRestored && (!p.up || slices.ContainsFunc(p.shards, func(l *loop) bool { return !l.reported || l.copying }))
 }
 
 // fillTimeout returns how long the pulls of one node may take without faults. Each partition needs two messages for each
@@ -167,5 +167,5 @@ func (w *facts) noteFill(l *loop, r *core.ShardReport) {
 	if l.filling || r.Fill.IsFilling() {
 		l.filledAt = w.now
 	}
-	l.filling, l.copying = r.Fill.IsFilling(), r.PullsLeft > 0
+	l.reported, l.filling, l.copying = true, r.Fill.IsFilling(), r.PullsLeft > 0
 }
