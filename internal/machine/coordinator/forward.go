@@ -237,6 +237,9 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 			r.refusals.full, r.refusals.longClock = r.refusals.full || full, r.refusals.longClock || long
 			return then(settle)
 		}
+		if result.Code == core.CodeNotFound && len(r.forwards.executors) > 0 { // a late answer: another node is executing the write
+			return then(settle)
+		}
 	}
 	p.State = quorum.Done
 	switch {

@@ -41,3 +41,21 @@ func deleteRepeated(t *testing.T) string {
 	}
 	return ""
 }
+
+// The first owner answers late that the key is missing. The second one has the write as a repeated one, so its answer decides.
+func TestLateNotFoundDoesNotEndARepeatedWrite(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Op, r.Value, r.Options.Overwrite, r.Options.IfExists = core.OpDelete, nil, true, true
+	b.submit(r)
+	first := b.take(b.sent[0].To)
+	b.pass(300 * ms)
+	second := b.take(b.sent[0].To)
+	b.answer(first, &core.Forwarded{Result: core.NotExecuted(core.CodeNotFound)})
+	b.pass(300 * ms) // the third owner is asked
+	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+	b.pass(300 * ms) // it may begin the write until then
+	if got := b.result(); got.Code != core.CodeOK {
+		t.Errorf("%+v", got)
+	}
+}
