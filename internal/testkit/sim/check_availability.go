@@ -103,14 +103,25 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 		voters := bitsOf(l.Owners(at.partition))
 		need := min(c.votesFor(o), l.OwnerCount())
 		if bits.OnesCount32(voters&at.working) < need && !o.strict && c.plan.HintBytes == unlimitedHints {
-			voters = bitsOf(l.AppendPreference(nil, at.partition, -1)) // all members, unless fallbacks are limited
-			failed |= voters &^ at.working
+			fallbacks := bitsOf(l.AppendPreference(nil, at.partition, -1)) // all members, unless fallbacks are limited
+			failed |= fallbacks &^ at.working
+			voters |= fallbacks &^ c.leaving()
 		}
 		if max(o.options.R, o.options.W) > l.OwnerCount() || bits.OnesCount32(voters&at.working) < need {
 			return false
 		}
 	}
 	return c.timeNeeded(a, at, failed) < o.timeout
+}
+
+// leaving returns the nodes that leave the cluster, as bits. They store no hints.
+func (c availabilityChecker) leaving() (set uint32) {
+	for _, p := range c.nodes {
+		if p.view != nil && p.view.Leaving {
+			set |= 1 << peerIndex(p.id)
+		}
+	}
+	return set
 }
 
 // votesFor returns the largest quorum that an operation needs.
