@@ -8,12 +8,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // typesView installs a view in which all members know counters, sets and maps.
 func (b *bench) typesView(l *ring.Layout) {
 	b.setView(&core.View{
-		Self: b.shard.Self, Cluster: 1, Agreed: core.FormatTypes,
+		Self: b.shard.Self, Cluster: 1, Agreed: max(core.FormatTypes, coretest.Format()),
 		Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 	})
 }
