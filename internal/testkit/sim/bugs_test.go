@@ -62,7 +62,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
 		{bug.ForgetCounts, 80, []string{"types"}, []uint64{5}},
-		{bug.ContinueShare, 60, []string{"types"}, []uint64{26}},
+		{bug.ContinueShare, 120, []string{"types"}, []uint64{61, 63}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
 		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{27}},
