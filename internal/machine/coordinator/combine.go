@@ -30,13 +30,14 @@ func (x *increments) due() time.Duration {
 	return 0
 }
 
-// mayCombine reports whether a request is an increment that needs nothing of its own.
+// mayCombine reports whether a request is a single increment without a write ID, a time by which it must begin, a trace
+// or the option Previous.
 func mayCombine(q *core.Request) bool {
 	if q.Op != core.OpUpdate || len(q.Update.Changes) != 1 || changeOf(q).Action != types.Add {
 		return false
 	}
-	isNamed := !q.Options.WriteID.IsZero() || q.BeginBy != 0
-	return !isNamed && q.Trace == nil && !q.Options.Previous
+	hasIDOrLimit := !q.Options.WriteID.IsZero() || q.BeginBy != 0
+	return !hasIDOrLimit && q.Trace == nil && !q.Options.Previous
 }
 
 func changeOf(q *core.Request) *types.Change { return &q.Update.Changes[0] }
@@ -58,7 +59,8 @@ func (c *Coordinator) beginIncrements(now core.Now, out *core.Out) {
 		}
 		rest = rest[n:]
 	}
-	if clear(all); c.increments.waiting == nil {
+	clear(all)
+	if c.increments.waiting == nil {
 		c.increments.waiting = all[:0]
 	}
 }
