@@ -46,12 +46,7 @@ func (d *coldDisk) cool(delay time.Duration) {
 func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)
-		disk := &coldDisk{delay: 10 * time.Millisecond, reads: map[string]int{}}
-		c.add(0, func(e runtime.Engine) runtime.Engine {
-			disk.Engine = e
-			return disk
-		})
-		await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+		disk := addNodeWithSlowDisk(t, c)
 		c.get(0, "in memory")
 		c.get(0, "another one") // now the node has noticed that the disk is slow
 		const reads = 60
@@ -81,12 +76,7 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 func TestCachedRecordsAreNotPrefetched(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := tunedCluster(t, 0, nil, func(o *node.Options) { o.RecordCacheBytes = 1 << 20 })
-		disk := &coldDisk{delay: 10 * time.Millisecond, reads: map[string]int{}}
-		c.add(0, func(e runtime.Engine) runtime.Engine {
-			disk.Engine = e
-			return disk
-		})
-		await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+		disk := addNodeWithSlowDisk(t, c)
 		c.get(0, "one")
 		c.get(0, "another one") // now the node has noticed that the disk is slow
 		key := core.NewKey("k")
@@ -192,4 +182,16 @@ func (c *cluster) putRow(row core.Key) {
 	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != core.CodeOK {
 		c.t.Fatalf("the put ends with %v", r.Code)
 	}
+}
+
+// addNodeWithSlowDisk adds the first node of a cluster, and waits until it serves.
+func addNodeWithSlowDisk(t *testing.T, c *cluster) *coldDisk {
+	t.Helper()
+	disk := &coldDisk{delay: 10 * time.Millisecond, reads: map[string]int{}}
+	c.add(0, func(e runtime.Engine) runtime.Engine {
+		disk.Engine = e
+		return disk
+	})
+	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+	return disk
 }
