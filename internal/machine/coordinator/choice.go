@@ -63,7 +63,7 @@ func (r *request) askFallback(now core.Now, self hintReader, out *core.Out) bool
 	case n == r.c.shard.Self:
 		self.readOwnHints(now, out)
 	default:
-		r.ask(now, r.calls.add(newFallback(n, owners[0])), out)
+		r.askAsFallback(now, n, owners[0], out)
 	}
 	return ok
 }

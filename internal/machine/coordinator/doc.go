@@ -72,8 +72,9 @@
 // # Writes
 //
 // While votes are missing, a fallback gets a hint for each owner that is down or has failed. If an
-// owner is only suspected, the coordinator asks both. It remembers for a second which peers are
-// full, so that further writes are usually refused before any node stores them.
+// owner is only suspected, the coordinator asks both. If that owner answers, its fallback may be
+// asked for another owner. The coordinator remembers for a second which peers are full, so that
+// further writes are usually refused before any node stores them.
 //
 // A request that may have a reduced quorum asks fallbacks first. When none is left, it treats each
 // owner without a vote like this:

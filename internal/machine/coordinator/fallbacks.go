@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -24,12 +25,24 @@ type fallbacks struct {
 
 // Fallbacks returns the nodes that may still be asked to vote for an owner: members on a
 // preference list that are no owners in one layout at least. Those that are alive come first. Dead
-// ones are left out, so that a request that cannot succeed ends at once.
+// ones are left out, so that a request that cannot succeed ends at once. Last come the fallbacks
+// that were asked for an owner which has then answered itself.
 func (r *request) Fallbacks() []id.Node {
 	f := &r.fallbacks
-	if f.known {
-		return f.nodes
+	if !f.known {
+		r.lookUpFallbacks()
 	}
+	for i := range r.calls.peers {
+		if p := &r.calls.peers[i]; r.isUnneeded(p) && !slices.Contains(f.nodes, p.Node) {
+			f.nodes = append(f.nodes, p.Node)
+		}
+	}
+	return f.nodes
+}
+
+// lookUpFallbacks finds the fallbacks that were not asked yet.
+func (r *request) lookUpFallbacks() {
+	f := &r.fallbacks
 	f.known = true
 	live := r.layouts()
 	for _, status := range [...]core.Status{core.Alive, core.Suspected} {
@@ -42,7 +55,11 @@ func (r *request) Fallbacks() []id.Node {
 			})
 		}
 	}
-	return f.nodes
+}
+
+// isUnneeded reports whether p is a working fallback for an owner that has voted itself.
+func (r *request) isUnneeded(p *peer) bool {
+	return p.For != "" && p.State != quorum.Failed && r.stateOf(p.For) == quorum.Done && !r.calls.policy.executes
 }
 
 // mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
@@ -64,12 +81,27 @@ func (r *request) takeFallback(l *ring.Layout) (id.Node, bool) {
 	invariant.Check(r.rule.Sloppy, "only a sloppy quorum asks fallbacks")
 	for i, n := range r.Fallbacks() {
 		if !l.Owns(n, r.partition) {
-			invariant.Check(r.calls.fallback(n) == nil, "a fallback votes for one owner")
 			r.fallbacks.nodes = slices.Delete(r.fallbacks.nodes, i, i+1)
 			return n, true
 		}
 	}
 	return "", false
+}
+
+// askAsFallback asks a node from takeFallback to vote for an owner.
+func (r *request) askAsFallback(now core.Now, n, owner id.Node, out *core.Out) {
+	p := r.calls.fallback(n)
+	if p == nil {
+		r.ask(now, r.calls.add(newFallback(n, owner)), out)
+		return
+	}
+	invariant.Check(r.isUnneeded(p), "a fallback votes for one owner")
+	p.For, p.State = owner, quorum.Idle
+	r.trace.answered(now, p, "given up", out)
+	if r.minted && !bug.On(bug.EarlierHintCounts) { // the acknowledgement of a hint does not name its owner
+		r.repeatQuestions(now, out)
+	}
+	r.ask(now, p, out)
 }
 
 // skips reports whether an owner is not asked while there are other nodes to ask. A strict

@@ -30,6 +30,20 @@ func (r *request) ask(now core.Now, p *peer, out *core.Out) {
 	r.arm()
 }
 
+// repeatQuestions makes all further answers to earlier questions void, and asks the open questions again. The votes so far stay valid.
+func (r *request) repeatQuestions(now core.Now, out *core.Out) {
+	r.renew()
+	if r.own.State == quorum.Asked {
+		r.awaitBatch()
+	}
+	for i := range r.calls.peers {
+		if p := &r.calls.peers[i]; p.State == quorum.Asked {
+			r.trace.answered(now, p, "given up", out)
+			r.ask(now, p, out)
+		}
+	}
+}
+
 // deliver takes a peer's answer.
 func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	p := r.partOf(e.From, e.Msg)
@@ -118,7 +132,12 @@ func (r *request) awaitOwn(batch uint64) {
 		return
 	}
 	r.own.State, r.own.batch = quorum.Asked, batch
-	waits := r.c.batches
+	r.awaitBatch()
+}
+
+// awaitBatch has the request woken when the batch of its own part is durable.
+func (r *request) awaitBatch() {
+	waits, batch := r.c.batches, r.own.batch
 	at := len(waits)
 	for at > 0 && waits[at-1].batch > batch {
 		at--

@@ -21,6 +21,7 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		run  func(t *testing.T) string
 	}{
 		{"double-counted-fallback", bug.CountFallbackTwice, playFile},
+		{"fallback-asked-again", bug.EarlierHintCounts, playFile},
 		{"forward-twice", bug.ForwardTwice, playFile},
 		{"overwrite-unread", bug.OverwriteUnread, playFile},
 		{"wrong-clock", bug.TrustWrongClock, playFile},

@@ -32,7 +32,7 @@ import (
 //	duplicate NODE                   the network delivers the node's latest answer or forward again
 //	pass DURATION                    time passes
 //	stall DURATION                   time passes while a stands still, so its timers do not run
-//	dead NODE...                     a learns that these nodes are dead
+//	dead|suspected NODE...           a learns that these nodes are dead, or suspects them
 //	clock right|wrong|unknown [ahead=DURATION]   a learns how its wall clock compares with the others
 //	layout copy|moved|done           the cluster reaches this phase of the change to its larger layout
 //	members NODE...                  the cluster has finished a change to a layout with these members
@@ -179,6 +179,8 @@ func (s *scenario) play(d *datadriven.TestData) string {
 		s.now.Resumed = s.now.Mono
 	case "dead":
 		s.believe(core.Dead, nodesOf(d)...)
+	case "suspected":
+		s.believe(core.Suspected, nodesOf(d)...)
 	case "clock":
 		states := map[string]core.ClockState{"right": core.ClockRight, "wrong": core.ClockWrong, "unknown": core.ClockUnknown}
 		v := *s.Coordinator.view

@@ -282,7 +282,7 @@ func (w *writing) askFallbacks(now core.Now, out *core.Out) {
 		for _, owner := range r.quorum().WithoutVote(l) {
 			n, ok := r.takeFallback(l)
 			if ok {
-				r.ask(now, r.calls.add(newFallback(n, owner)), out)
+				r.askAsFallback(now, n, owner, out)
 			} else if !w.isOnlySkipped(owner) {
 				w.askSkipped(now, out)
 				break

@@ -145,7 +145,8 @@ func (q *Quorum) countSpare(l *ring.Layout, t *Tally) {
 	}
 }
 
-// spareFallbacks returns how many fallbacks may still be asked in l, for the first time or again.
+// spareFallbacks returns how many fallbacks may still be asked in l, for the first time or again. A fallback is asked again
+// after a failed call, or for another owner if its owner answers itself.
 func (q *Quorum) spareFallbacks(l *ring.Layout) (n int) {
 	for _, node := range q.Cluster.Fallbacks() {
 		if !l.Owns(node, q.Partition) {
@@ -153,11 +154,20 @@ func (q *Quorum) spareFallbacks(l *ring.Layout) (n int) {
 		}
 	}
 	for i := range q.Peers {
-		if p := &q.Peers[i]; p.For != "" && p.State == Waiting && !l.Owns(p.Node, q.Partition) {
+		p := &q.Peers[i]
+		works := p.For != "" && p.State != Failed && !l.Owns(p.Node, q.Partition)
+		if works && (p.State == Waiting || q.mayAnswer(p.For)) {
 			n++
 		}
 	}
 	return n
+}
+
+// mayAnswer reports whether an owner may still answer. One that looks dead, or has failed once, does not count.
+func (q *Quorum) mayAnswer(n id.Node) bool {
+	owner, _ := q.owner(n)
+	open := owner.State == Idle || owner.State == Asked || owner.State == Stale
+	return open && !owner.Missed && q.Cluster.Status(n) != core.Dead
 }
 
 // lackFallback returns the owners in l that cannot be reached, and for which no peer votes.

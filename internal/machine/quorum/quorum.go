@@ -72,7 +72,7 @@ func (r *Rule) Need(l *ring.Layout) int {
 type Cluster interface {
 	// Status returns whether a node looks alive.
 	Status(n id.Node) core.Status
-	// Fallbacks returns the nodes that have not been asked to vote for an owner, and may be.
+	// Fallbacks returns the nodes that may be asked to vote for an owner, and are not needed for another owner.
 	Fallbacks() []id.Node
 	// AnswersReads reports whether the owners in a layout have copied its data, so that they answer reads.
 	AnswersReads(l *ring.Layout) bool

@@ -146,11 +146,25 @@ func (w *world) selfHelps(l *ring.Layout) int {
 	return min(len(voters{w.self}.in(quorum.Asked, quorum.Done)), len(w.unhelped(l)))
 }
 
+// ownerOf returns the part of the owner for which a fallback votes, as a list of one.
+func (w *world) ownerOf(fallback quorum.Voter) voters {
+	parts := append(voters{w.self}, w.peers...).where(func(v quorum.Voter) bool { return v.Node == fallback.For && v.For == "" })
+	return append(parts, quorum.Voter{Node: fallback.For})[:1]
+}
+
+// awaitedOf returns the owners whose answers are expected.
+func (w *world) awaitedOf(owners voters) voters {
+	return owners.in(quorum.Idle, quorum.Asked, quorum.Stale).where(func(v quorum.Voter) bool { return !v.Missed && w.status[v.Node] != core.Dead })
+}
+
+func (w *world) mayBeAskedAgain(fallback quorum.Voter) bool {
+	return fallback.State == quorum.Waiting || fallback.State != quorum.Failed && len(w.awaitedOf(w.ownerOf(fallback))) > 0
+}
+
 // expected counts the nodes that have answered or are asked for the first time, without fallbacks that are not needed.
 func (w *world) expected(l *ring.Layout) int {
 	needed := func(fallback quorum.Voter) bool {
-		parts := append(voters{w.self}, w.peers...).where(func(v quorum.Voter) bool { return v.Node == fallback.For && v.For == "" })
-		owner := append(parts, quorum.Voter{Node: fallback.For})[:1]
+		owner := w.ownerOf(fallback)
 		doubtful := owner[0].Missed || w.status[fallback.For] != core.Alive
 		return len(owner.in(quorum.Failed, quorum.Waiting, quorum.Skipped)) > 0 || doubtful && len(owner.in(quorum.Idle, quorum.Asked)) > 0
 	}
@@ -192,7 +206,7 @@ func (w *world) count(l *ring.Layout) quorum.Tally {
 		if w.self.State == quorum.Done {
 			t.Fallbacks += w.selfHelps(l)
 		}
-		helpers := w.selfHelps(l) + w.spares(l) + len(w.fallbacks(l).in(quorum.Waiting))
+		helpers := w.selfHelps(l) + w.spares(l) + len(w.fallbacks(l).where(w.mayBeAskedAgain))
 		t.No = max(0, len(w.unhelped(l).in(quorum.Failed, quorum.Skipped))-helpers)
 	}
 	t.Yes = len(owners.in(quorum.Done)) + t.Fallbacks
@@ -201,7 +215,7 @@ func (w *world) count(l *ring.Layout) quorum.Tally {
 	}
 	surplus := w.surplus(l, t.Need)
 	t.Yes -= surplus
-	awaited := owners.in(quorum.Idle, quorum.Asked, quorum.Stale).where(func(v quorum.Voter) bool { return !v.Missed && w.status[v.Node] != core.Dead })
+	awaited := w.awaitedOf(owners)
 	if !w.rule.Sloppy {
 		t.No += surplus
 	}

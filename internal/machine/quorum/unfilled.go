@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -51,11 +49,7 @@ func (q *Quorum) discount(l *ring.Layout, t *Tally) {
 	}
 }
 
-// awaitsOwner reports whether an owner in l may still answer. One that looks dead, or has failed once, does not count.
+// awaitsOwner reports whether an owner in l may still answer.
 func (q *Quorum) awaitsOwner(l *ring.Layout) bool {
-	return slices.ContainsFunc(l.Owners(q.Partition), func(n id.Node) bool {
-		owner, _ := q.owner(n)
-		open := owner.State == Idle || owner.State == Asked || owner.State == Stale
-		return open && !owner.Missed && q.Cluster.Status(n) != core.Dead
-	})
+	return slices.ContainsFunc(l.Owners(q.Partition), q.mayAnswer)
 }

@@ -39,6 +39,8 @@ const (
 	StaleHintAck Bug = "stale-hint-ack"
 	// CountFallbackTwice: a fallback votes for two owners.
 	CountFallbackTwice Bug = "count-fallback-twice"
+	// EarlierHintCounts: the acknowledgement of a hint for one owner counts as a vote for another owner.
+	EarlierHintCounts Bug = "earlier-hint-counts"
 	// HintWithoutAck: a hint is removed when it is sent.
 	HintWithoutAck Bug = "hint-without-ack"
 	// HintsExpire: hints expire like markers.

@@ -97,7 +97,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.TieAllowsShortTTL, bug.TieDecidesExpiry, bug.TrustTiedClock,
-		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
+		bug.NoMarkers, bug.EarlierHintCounts, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
 		bug.IgnoreStandstill, bug.RepeatReplaced, bug.RepeatUnasked, bug.OverwriteReplaced, bug.RefuseForeignResult,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.BarrierTrustsMarkers, bug.BarrierPairsOwners, bug.CountPartialExchange, bug.BarrierSkipsHints, bug.BarrierSkipsSpread,
