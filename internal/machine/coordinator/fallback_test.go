@@ -429,9 +429,11 @@ func TestForwardToAFallback(t *testing.T) {
 	}
 }
 
-// During a layout change a new owner can also be the fallback for an old owner.
-func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
-	b := newBench(t, "a", 3)
+// askAsOwnerAndFallback begins a put during a layout change, in which the new owner d is also the only fallback for the dead
+// old owners. It returns the two questions to d.
+func askAsOwnerAndFallback(t *testing.T) (b *bench, apply, hint core.Envelope) {
+	t.Helper()
+	b = newBench(t, "a", 3)
 	old := b.Coordinator.view.ReadLayout()
 	four := layout(t, 4)
 	next, err := old.Plan(2, four.Members(), 3)
@@ -449,10 +451,26 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 	b.believe(core.Dead, "b", "c")
 	b.submit(core.Request{Op: core.OpPut, Key: newKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
 	b.commit()
-	apply, hint := b.take("d"), b.take("d")
+	apply, hint = b.take("d"), b.take("d")
 	if _, ok := apply.Msg.(*core.Apply); !ok {
 		t.Fatalf("sent %T first", apply.Msg)
 	}
+	return b, apply, hint
+}
+
+// A refused hint says nothing about the node's part as an owner. The coordinator must not wait for the hint until its timeout.
+func TestRefusedHintEndsThePartOfTheFallback(t *testing.T) {
+	b, apply, hint := askAsOwnerAndFallback(t)
+	b.answer(hint, &core.Refused{Why: core.RefusedHintsFull})
+	b.answer(apply, &core.Applied{})
+	b.pass(time.Second)
+	if slices.Contains(b.targets(), "d") {
+		t.Errorf("d has answered both questions, and is sent another %T", b.take("d").Msg)
+	}
+}
+
+func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
+	b, apply, hint := askAsOwnerAndFallback(t)
 	b.answer(apply, &core.Applied{})
 	b.silent() // W=2 is met in the new layout alone
 	b.answer(hint, &core.Hinted{})

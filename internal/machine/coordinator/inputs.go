@@ -76,7 +76,11 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 
 // partOf returns the part of a node that a message is about, or nil.
 func (r *request) partOf(n id.Node, m core.Message) *peer {
-	switch m.(type) {
+	switch m := m.(type) {
+	case *core.Refused:
+		if p := r.calls.fallback(n); p != nil && m.Why == core.RefusedHintsFull {
+			return p
+		}
 	case *core.Apply, *core.Applied:
 		return r.calls.owner(n)
 	case *core.Hint, *core.Hinted:
