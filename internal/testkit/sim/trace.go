@@ -169,6 +169,10 @@ func shortened(field any) any {
 		return fmt.Sprintf("(%d)", reflect.ValueOf(v).Len())
 	case *types.Update:
 		return v.Type
+	case core.ListOptions: // without the address of Rows, which differs between runs
+		rows := v.Rows
+		v.Rows = nil
+		return fmt.Sprintf("%+v, rows %+v", v, rows)
 	}
 	return field
 }
