@@ -11,13 +11,15 @@ import (
 
 // packedCache keeps encoded records side by side in large segments. A small record needs a quarter of the memory that it
 // needs in the cache of decoded ones, and the garbage collector has nothing to scan. When the cache is full, it drops its
-// oldest segment.
+// oldest segment. It is also compacted once half of its memory is unused, so that keys which expire do not fill it.
 type packedCache struct {
 	limit    int              // of size; if it is 0, nothing is kept
 	index    map[uint64]place // by the hash of the key; of two keys with one hash, the later one stays
 	segments [][]byte         // of slots, the oldest first; only the last one grows
 	first    uint32           // the number of segments[0]
 	reserved int              // the capacity of all segments
+	used     int              // the size of the slots in the index
+	credit   int              // bytes of segments that compact may read
 }
 
 // place is where a slot begins.
@@ -34,6 +36,8 @@ const (
 	indexBytes = 32
 	// maxSegmentBytes is the size of a segment with small records. It limits the records that a step drops at once.
 	maxSegmentBytes = 128 << 10
+	// compactRatio is how many bytes of segments are compacted for each byte that is freed. It limits the work of a step.
+	compactRatio = 4
 )
 
 func newPackedCache(limit int) packedCache {
@@ -82,20 +86,48 @@ func (c *packedCache) get(key []byte) []byte {
 func (c *packedCache) put(key string, value []byte) {
 	hash, size := xxhash.Sum64String(key), slotHeader+len(key)+len(value)
 	if size > c.limit/maxEntryShare {
-		delete(c.index, hash)
+		c.free(hash)
 		return
 	}
 	s := c.find(hash)
 	if len(s) < size {
+		c.free(hash)
 		s, c.index[hash] = c.addSlot((size + slotAlign - 1) / slotAlign * slotAlign)
 	}
 	s.fill(key, value)
+	c.evict()
+}
+
+// evict drops the oldest records until the size is within the limit.
+func (c *packedCache) evict() {
 	for c.size() > c.limit {
-		c.dropOldest()
+		c.freeOldest(false)
 	}
 }
 
-func (c *packedCache) remove(key string) { delete(c.index, xxhash.Sum64String(key)) }
+func (c *packedCache) remove(key string) { c.free(xxhash.Sum64String(key)) }
+
+// free removes the record for a hash, if there is one.
+func (c *packedCache) free(hash uint64) {
+	if s := c.find(hash); s != nil {
+		delete(c.index, hash)
+		c.used -= len(s)
+		c.compact(compactRatio * len(s))
+		c.evict() // the moved records may have needed a new segment
+	}
+}
+
+// compact moves the records of the oldest segments to the end, while more than half of the memory is unused.
+func (c *packedCache) compact(credit int) {
+	for c.credit += credit; len(c.segments) > 1 && 2*c.used < c.reserved; {
+		if c.credit < cap(c.segments[0]) {
+			return
+		}
+		c.credit -= cap(c.segments[0])
+		c.freeOldest(true)
+	}
+	c.credit = 0
+}
 
 // addSlot appends a slot to the last segment, or to a new one that has room for a whole number of such slots.
 func (c *packedCache) addSlot(size int) (slot, place) {
@@ -106,23 +138,31 @@ func (c *packedCache) addSlot(size int) (slot, place) {
 		c.reserved += capacity
 		last++
 	}
+	c.used += size
 	offset := len(c.segments[last])
 	c.segments[last] = c.segments[last][:offset+size]
 	return c.segments[last][offset:], place{c.first + uint32(last), uint32(offset)}
 }
 
-// dropOldest drops the oldest segment with its records.
-func (c *packedCache) dropOldest() {
+// freeOldest frees the oldest segment. Its records move to the end if keep is set, and are dropped otherwise.
+func (c *packedCache) freeOldest(keep bool) {
 	segment := c.segments[0]
 	for offset := 0; offset < len(segment); {
 		s := slotAt(segment[offset:])
 		hash := xxhash.Sum64(s.key())
 		if at, ok := c.index[hash]; ok && at == (place{c.first, uint32(offset)}) {
 			delete(c.index, hash)
+			c.used -= len(s)
+			if keep {
+				var moved slot
+				moved, c.index[hash] = c.addSlot(len(s))
+				copy(moved, s)
+			}
 		}
 		offset += len(s)
 	}
 	c.segments[0] = nil
 	c.segments, c.first, c.reserved = c.segments[1:], c.first+1, c.reserved-cap(segment)
+	invariant.Check(0 <= c.used && c.used <= c.reserved, "the slots of the packed cache are in its segments")
 	invariant.Check((c.reserved == 0) == (len(c.segments) == 0), "the packed cache counts the memory of its segments")
 }

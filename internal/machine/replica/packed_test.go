@@ -64,6 +64,38 @@ func TestPackedCacheUsesItsMemory(t *testing.T) {
 	}
 }
 
+// Keys that expire must not fill the cache, and must not evict the keys that stay.
+func TestPackedCacheFreesRemovedRecords(t *testing.T) {
+	const limit, live, lasting = 32 << 20, 5_000, 100
+	value := bytes.Repeat([]byte{1}, 170)
+	for _, order := range []string{"oldest first", "random"} {
+		c, keys, rng := newPackedCache(limit), make([]string, live), rand.New(rand.NewPCG(1, 2))
+		for i := range lasting {
+			c.put(fmt.Sprint("lasting-", i), value)
+		}
+		for i := range 40 * live {
+			at := i % live
+			if order == "random" && i >= live {
+				at = rng.IntN(live)
+			}
+			c.remove(keys[at])
+			keys[at] = fmt.Sprint("key-", i)
+			c.put(keys[at], value)
+		}
+		if most := 3 * live * (len(value) + indexBytes); c.size() > most {
+			t.Errorf("%s: %d records take %d bytes, want at most %d", order, len(c.index), c.size(), most)
+		}
+		for i := range lasting {
+			keys = append(keys, fmt.Sprint("lasting-", i))
+		}
+		for _, key := range keys {
+			if !bytes.Equal(c.get([]byte(key)), value) {
+				t.Fatalf("%s: the cache has lost %s", order, key)
+			}
+		}
+	}
+}
+
 func TestPackedKeysWithOneHash(t *testing.T) {
 	c := newPackedCache(1 << 20)
 	c.put("a", []byte("value of a"))
