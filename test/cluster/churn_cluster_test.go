@@ -105,6 +105,7 @@ type churnSample struct {
 	records      float64 // written and not removed
 	engineKeys   float64 // including indexes; −1 if the engine does not count them
 	memory, disk float64 // bytes
+	cached       float64 // bytes in the cache of records, which are a part of memory
 }
 
 func (c *churn) sample() churnSample {
@@ -124,6 +125,7 @@ func (c *churn) sample() churnSample {
 	s.records = s.written - s.removed
 	s.engineKeys = sum("dynamo_storage_keys") / churnNodes
 	s.memory = sum("process_resident_memory_bytes") / churnNodes
+	s.cached = sum("dynamo_record_cache_bytes") / churnNodes
 	s.disk = sum("dynamo_storage_disk_bytes") / churnNodes
 	return s
 }
@@ -151,9 +153,9 @@ func (c *churn) watch(limit time.Duration, done func(churnSample) bool) []churnS
 
 func (s churnSample) lineSince(before churnSample) string {
 	seconds := s.at.Sub(before.at).Seconds()
-	line := fmt.Sprintf("%6.0f puts/s, %.0f errors, %.2f cores; each node: %8.0f records, %8.0f removed (%5.0f/s), memory %4.0f MB, disk %4.0f MB",
+	line := fmt.Sprintf("%6.0f puts/s, %.0f errors, %.2f cores; each node: %8.0f records, %8.0f removed (%5.0f/s), memory %4.0f MB (%4.0f cached), disk %4.0f MB",
 		(s.written-before.written)/seconds, s.failed-before.failed, (s.cpu-before.cpu)/seconds,
-		s.records, s.removed, (s.removed-before.removed)/seconds, s.memory/1e6, s.disk/1e6)
+		s.records, s.removed, (s.removed-before.removed)/seconds, s.memory/1e6, s.cached/1e6, s.disk/1e6)
 	if s.engineKeys >= 0 {
 		line += fmt.Sprintf(", %.0f keys in the engine", s.engineKeys)
 	}
