@@ -100,7 +100,8 @@
 // A forward carries a write ID, the receiver's start, an attempt number, and the time until which
 // it may begin. The receiver does not forward it again. The sender asks the next owner if the
 // message was not sent or was refused. It also does so after a timeout, unless the write adds to a
-// number. An owner that refuses the write as late is asked again, with more time.
+// number. An owner that refuses the write as late is asked again, with more time. If an owner's time
+// ends while it executes the write, the next owners get more time.
 //
 // The sender names what the receiver's monotonic clock shows at least when it will ask the next
 // node (package remoteclock), and gives no more time than it has got itself. The receiver checks

@@ -229,6 +229,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	result := reply.Result
 	p.State = quorum.Failed
 	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
+		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout))
 		return then(settle)
 	}
 	if result.Outcome == core.NotWritten {
@@ -251,6 +252,15 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 		return finishWith(result)
 	}
 	return then(settle)
+}
+
+// giveMoreTime extends the time of the owners that were not asked yet. They need as long for the write as one whose time was over.
+func (f *forwarding) giveMoreTime(slack time.Duration) {
+	for i := range f.r.calls.peers {
+		if p := &f.r.calls.peers[i]; p.State == quorum.Idle {
+			p.slack = max(p.slack, slack)
+		}
+	}
 }
 
 // mayBegin reports whether a node may still begin the write. Until then no other one is asked, and the client gets no

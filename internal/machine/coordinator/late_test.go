@@ -162,6 +162,20 @@ func TestLateForwardIsSentAgain(t *testing.T) {
 	}
 }
 
+// An overwrite may need two round trips before its second version. If they take longer than one owner has, the next owner gets
+// more time, because it would fail in the same way.
+func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.submit(b.put(false))
+	first := b.take(b.sent[0].To)
+	had := first.Msg.(*core.Forward).BeginBy - b.peerClock()
+	b.pass(250 * ms)
+	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, Clock: b.peerClock()})
+	if has := b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock(); has < had+200*ms {
+		t.Errorf("the first owner had %v, and the next one has %v", had, has)
+	}
+}
+
 func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
