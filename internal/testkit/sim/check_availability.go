@@ -161,8 +161,8 @@ func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) tim
 	if o.write == nil && o.options.Repair != core.RepairBlocking {
 		return 2 * step
 	}
-	if o.write != nil && failed != 0 { // a working node that waits for failed ones answers too late, and the next one is asked
-		return 3*step + time.Duration(max(0, bits.OnesCount32(o.write.forwardedTo&at.working)-1))*c.plan.PeerTimeout
+	if o.write != nil && failed != 0 { // a working node that waits for failed ones answers too late, and then the failed ones are asked
+		return 3*step + time.Duration(bits.OnesCount32(o.write.forwardedTo&at.working))*c.plan.PeerTimeout
 	}
 	return 3 * step
 }
