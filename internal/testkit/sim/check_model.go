@@ -52,7 +52,7 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 		wr.covered.AddAll(covered)
 	}
 	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
-		wr.found = o.stillOwed(r, o.mustFind)
+		wr.found = c.stillOwed(o, r, o.mustFind)
 	}
 	if r.Found != nil {
 		o.mustSee, c.before = wr.found, wr
@@ -84,7 +84,7 @@ func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, 
 	k, read := o.key, c.readOf(o.began, typ, fields)
 	read.OneSibling = o.options.Latest || c.before != nil
 	covered, _ := k.CoveredBy(r.Context)
-	must := o.stillOwed(r, o.mustSee)
+	must := c.stillOwed(o, r, o.mustSee)
 	c.verify(func() {
 		if !c.mayShowOldData() && !c.excusedIf(o.byWrongClock, readerClock) {
 			read.Seen = k.writesOf(covered).Minus(k.writesWithOthers(covered))

@@ -74,7 +74,7 @@ func (c resultChecker) checkCovered(o *operation, r *core.Result, covered audit.
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
 func (c resultChecker) checkStrictRead(who string, o *operation, r *core.Result, seen audit.Set) {
-	must := o.stillOwed(r, o.mustSee)
+	must := c.stillOwed(o, r, o.mustSee)
 	c.verify(func() {
 		c.stillNeeded(o.key, c.due(must).Minus(seen)).Each(func(i int) {
 			m := &o.key.mints[i]

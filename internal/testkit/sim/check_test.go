@@ -114,6 +114,22 @@ func TestCorrectHistoryPasses(t *testing.T) {
 	s.expect()
 }
 
+// A read of each datacentre must find the writes of the other one, unless that datacentre is lost and removed meanwhile.
+func TestReadOfEachDatacentre(t *testing.T) {
+	for lost, want := range map[bool][]string{false: {"strict quorum"}, true: nil} {
+		s := newStory(t)
+		s.w.apart, s.w.nodes[2].site, s.w.sites = true, 1, slices.Repeat(s.w.sites, 2)
+		s.put(version.Siblings{}, nil)
+		s.k.strict[1][2].Add(0)
+		get := s.w.clients[0].get(s.w, s.k)
+		get.options.Quorum, get.apart = core.QuorumEach, true
+		get.mustSee = s.w.history.mustSee(get, 2)
+		s.w.apart, s.w.siteLost = !lost, lost
+		s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
+		s.expect(want...)
+	}
+}
+
 func TestLostWrite(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)

@@ -51,5 +51,6 @@ func (h *history) mustSee(o *operation, r int) (must owed) {
 		must.mints.AddAll(there.mints)
 		must.exceptions = append(must.exceptions, there.exceptions...)
 	}
+	must.elsewhere = must.mints.Minus(h.mustBeRead(o.key, o.site, r).mints)
 	return must
 }

@@ -11,6 +11,8 @@ import (
 type owed struct {
 	mints      audit.Set
 	exceptions []exception
+	// elsewhere has the mints that only a quorum in another datacentre must find.
+	elsewhere audit.Set
 }
 
 // exception is an excuse for missing some mints.
@@ -66,12 +68,15 @@ func (h *history) mustSurvive(k *keyHistory) (mints audit.Set) {
 }
 
 // stillOwed returns what an operation had to find when it began, if it has got a whole quorum in the same datacentre.
-func (o *operation) stillOwed(r *core.Result, must owed) owed {
+func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
 	if isReduced(r) || o.answeredIn != o.site {
 		return owed{}
 	}
 	if o.byOldLayout {
 		must.except(must.mints, recentCopy)
+	}
+	if w.siteLost && !w.apart { // the other datacentre was lost and removed while the operation ran
+		must.except(must.elsewhere, allDisksLost)
 	}
 	return must
 }
