@@ -30,7 +30,7 @@ func (p *Peer) hasSameClock(now core.Now) bool {
 // knowsEnoughClocks reports whether further answers cannot change the result. The first ones may come from clocks that are
 // wrong too, and a node that trusts its clock drops expired values at once.
 func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
-	members, same, other := 1, 1, 0
+	members, same, ahead, behind := 1, 1, 0, 0
 	for _, p := range h.peers {
 		switch {
 		case p.Status == core.Dead:
@@ -38,12 +38,14 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 		case !p.clockKnown:
 		case p.hasSameClock(now):
 			same++
+		case p.clockOrigin > now.Wall-now.Mono:
+			ahead++
 		default:
-			other++
+			behind++
 		}
 		members++
 	}
-	return 2*same > members || 2*other >= members
+	return 2*same > members || 2*max(ahead, behind) >= members || same+ahead+behind == members
 }
 
 // JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is
