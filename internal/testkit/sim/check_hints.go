@@ -194,9 +194,15 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 		c.fail("convergence", "%d of %d owners have %s", len(copies), l.OwnerCount(), k.key)
 		return
 	}
-	// An owner that has missed a delete removes a value that has ended beside the deleted one. The others keep it.
+	// An owner that has missed a delete removes a value that has ended beside the deleted one. The others keep it. An owner
+	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
-		return set.WithoutEnded(int64(epoch + c.endedBy())).Shape()
+		set = set.WithoutEnded(int64(epoch + c.endedBy())).Shape()
+		set.Versions = slices.DeleteFunc(set.Versions, func(v version.Version) bool {
+			at, minted := k.At(v.Dot)
+			return minted && k.removedLives.Has(at)
+		})
+		return set
 	}
 	for _, stored := range copies[1:] {
 		// If only some owners have removed a key or pruned its clock, the others keep the tombstone and the
