@@ -31,6 +31,7 @@ func hiddenScenarios() []coretest.Scenario {
 		{Name: "persist-beside-change", Bug: bug.JoinPersisted, Run: persistBesideChange},
 		{Name: "life-after-delete", Bug: bug.JoinEmptied, Run: lifeAfterDelete},
 		{Name: "slow-clock-extends", Bug: bug.IgnoreBirths, Run: slowClockExtends},
+		{Name: "born-in-the-future", Bug: bug.BornAfterExpiry, Run: bornInTheFuture},
 	}
 }
 
@@ -234,6 +235,18 @@ func slowClockExtends(t *testing.T) string {
 	us.exchange(eu)
 	eu.at(95).expire(200)
 	return eu.differs(150, "1 until 200")
+}
+
+// EU begins a set by a clock that is far ahead. It expires by the right clock of US, and then US begins the set again.
+func bornInTheFuture(t *testing.T) string {
+	us, eu := twoSites(t)
+	eu.at(int64(10 * time.Hour)).sadd("tea")
+	us.exchange(eu)
+	us.expire(100)
+	us.at(200).sadd("jam")
+	withoutTTL := us.differs(210, "jam")
+	us.expire(300)
+	return withoutTTL + us.differs(250, "jam until 300")
 }
 
 // A key from before the upgrade hides from its first change on. Its life extends no other.

@@ -56,6 +56,15 @@ func (l *Span) Matters() bool { return l.HasContent || l.LinkedUntil != 0 }
 // HasExpired reports whether the life has expired at a time.
 func (l *Span) HasExpired(at int64) bool { return l.Expires != 0 && l.Expires <= at }
 
+// began returns when the life began, for comparisons with other lives. A set or map began before its expiry, even if a wrong clock has
+// given it a later birth. Otherwise it would overlap the lives after its expiry, and these would begin as expired.
+func (l *Span) began() int64 {
+	if l.Life.IsCollection() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
+		return l.Own - 1
+	}
+	return l.Born
+}
+
 // neverHadTTL reports whether no client has set or removed the TTL of the life. A put always does one of both.
 func (l *Span) neverHadTTL() bool { return l.Own == 0 && !l.hasEnd && !l.hasPut }
 
@@ -97,7 +106,7 @@ func (s Siblings) Spans(room []Span) Spans {
 		l.add(v)
 	}
 	if len(all) > 1 && !bug.On(bug.LivesExpireAlone) {
-		slices.SortFunc(all, func(a, b Span) int { return cmp.Or(cmp.Compare(a.Born, b.Born), cmp.Compare(a.Life, b.Life)) })
+		slices.SortFunc(all, func(a, b Span) int { return cmp.Or(cmp.Compare(a.began(), b.began()), cmp.Compare(a.Life, b.Life)) })
 		all.joinCollections()
 		all.joinCounters()
 	}
@@ -152,7 +161,7 @@ func (all Spans) firstGroup() (n int, expires int64) {
 			continue
 		}
 		wasEmptied := !group.HasContent && l.Born > group.LinkedUntil
-		hadExpired := group.HasExpired(l.Born) || bug.On(bug.JoinOnlyFirst) && all[0].HasExpired(l.Born)
+		hadExpired := group.HasExpired(l.began()) || bug.On(bug.JoinOnlyFirst) && all[0].HasExpired(l.Born)
 		if group.Matters() && (wasEmptied || hadExpired) {
 			return i, group.Expires
 		}
