@@ -22,7 +22,7 @@ var (
 
 // A cluster that removes nothing grows by 22 % between the two halves that TestChurn compares.
 const (
-	maxGrowth       = 0.05
+	maxFlatGrowth   = 0.05
 	maxDiskGrowth   = 0.10 // compactions make it vary more
 	minAchievedRate = 0.95 // a slower load would prove too little
 )
@@ -56,8 +56,8 @@ func TestChurn(t *testing.T) {
 	if achieved := written / took.Seconds(); achieved < minAchievedRate*rate {
 		t.Errorf("the cluster takes only %.0f of %.0f puts/s", achieved, rate)
 	}
-	checkFlat(t, "records", maxGrowth, judged, func(s churnSample) float64 { return s.records })
-	checkFlat(t, "memory in MB", maxGrowth, judged, func(s churnSample) float64 { return s.memory / 1e6 })
+	checkFlat(t, "records", maxFlatGrowth, judged, func(s churnSample) float64 { return s.records })
+	checkFlat(t, "memory in MB", maxFlatGrowth, judged, func(s churnSample) float64 { return s.memory / 1e6 })
 	checkFlat(t, "disk in MB", maxDiskGrowth, judged, func(s churnSample) float64 { return s.disk / 1e6 })
 }
 
