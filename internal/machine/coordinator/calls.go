@@ -64,7 +64,7 @@ type peer struct {
 	overdue bool
 	// retryAt is the Mono at which a Waiting or Stale peer is asked again.
 	retryAt time.Duration
-	// slack is the time that the peer gets beside its timeout, after a forwarded write has needed longer.
+	// slack is added to the timeout of the peer, after this peer or another owner has run out of time for a forwarded write.
 	slack time.Duration
 	// lastResort is set if the peer is asked although its breaker is open, because there is no other node to ask.
 	lastResort bool

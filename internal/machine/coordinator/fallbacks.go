@@ -57,7 +57,8 @@ func (r *request) lookUpFallbacks() {
 	}
 }
 
-// isUnneeded reports whether p is a working fallback for an owner that has voted itself.
+// isUnneeded reports whether p is a working fallback for an owner that has voted itself. The answer to a forward is no vote,
+// so a forward frees no fallback.
 func (r *request) isUnneeded(p *peer) bool {
 	return p.For != "" && p.State != quorum.Failed && r.stateOf(p.For) == quorum.Done && !r.calls.policy.executes
 }

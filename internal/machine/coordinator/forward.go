@@ -254,7 +254,8 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	return then(settle)
 }
 
-// giveMoreTime extends the time of the owners that were not asked yet. They need as long for the write as one whose time was over.
+// giveMoreTime extends the timeouts of the owners that were not asked yet. An earlier owner has run out of time, and they would
+// run out of time too.
 func (f *forwarding) giveMoreTime(slack time.Duration) {
 	for i := range f.r.calls.peers {
 		if p := &f.r.calls.peers[i]; p.State == quorum.Idle {
