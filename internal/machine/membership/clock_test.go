@@ -142,3 +142,24 @@ func TestLateAnswersAreNotCompared(t *testing.T) {
 		t.Errorf("the clock is ahead by %v", s.ClockOffset)
 	}
 }
+
+// A node whose clock counts as wrong refuses requests. It does not wait until random gossip has reached most of the repaired peers.
+func TestRepairedClocksAreComparedSoon(t *testing.T) {
+	w, nodes := growCluster(t, 24)
+	n := nodes[0]
+	setOthers := func(ahead time.Duration) {
+		for _, other := range nodes[1:] {
+			other.ahead = ahead
+		}
+	}
+	setOthers(time.Minute)
+	w.run(time.Minute)
+	if got := n.view.Clock.At(n.now()); got != core.ClockWrong {
+		t.Fatalf("all other clocks are a minute ahead, and this one is %v", got)
+	}
+	setOthers(0)
+	w.run(2 * n.cfg.GossipInterval)
+	if got := n.view.Clock.At(n.now()); got != core.ClockRight {
+		t.Errorf("two rounds after the repair of the other clocks, this one is %v", got)
+	}
+}

@@ -156,6 +156,9 @@ func (m *Machine) afterRound(now core.Now, out *core.Out) {
 		m.disk.DuplicateEnded(now)
 	}
 	m.health.JudgeClock(now)
+	if m.health.Clock.State == core.ClockWrong {
+		m.gossip.AskClocks(now, out)
+	}
 	m.health.RefreshLatencies(now)
 	if m.topology.Agreed() < m.health.OwnFormat() {
 		m.gossip.AskFormats(now, out)

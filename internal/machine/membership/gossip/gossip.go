@@ -199,7 +199,7 @@ func randomUnhealthy(peers []*roster.Peer, rng *rand.Rand) *roster.Peer {
 // layouts would ask for them without end.
 func (g *Gossip) minExtraGap() time.Duration { return max(minRoundGap, g.interval/4) }
 
-// SendExtra sends an extra message to a peer that has newer layouts.
+// SendExtra sends a request outside of the rounds, for example to a peer that has newer layouts.
 func (g *Gossip) SendExtra(now core.Now, p *roster.Peer, out *core.Out) {
 	if !g.roster.CanSend() || now.Mono-g.exchangeWith(p).lastExtra < g.minExtraGap() {
 		return
@@ -232,6 +232,15 @@ func (g *Gossip) gossipWith(now core.Now, p *roster.Peer, extra bool, out *core.
 func (g *Gossip) AskFormats(now core.Now, out *core.Out) {
 	for _, p := range g.roster.Peers {
 		if p.Health.Format == 0 && p.Health.Status != core.Dead {
+			g.SendExtra(now, p, out)
+		}
+	}
+}
+
+// AskClocks asks the members that had another time than this node, because their clocks may have been repaired.
+func (g *Gossip) AskClocks(now core.Now, out *core.Out) {
+	for _, p := range g.roster.Peers {
+		if p.Health.Status == core.Alive && p.Health.HasOtherClock(now) && g.exchangeWith(p).requestedAt != now.Mono {
 			g.SendExtra(now, p, out)
 		}
 	}

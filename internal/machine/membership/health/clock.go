@@ -23,6 +23,9 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 	}
 }
 
+// HasOtherClock reports whether the peer's latest answer had another time than this node has.
+func (p *Peer) HasOtherClock(now core.Now) bool { return p.clockKnown && !p.hasSameClock(now) }
+
 func (p *Peer) hasSameClock(now core.Now) bool {
 	return (now.Wall - now.Mono - p.clockOrigin).Abs() <= core.MaxClockError
 }
@@ -45,7 +48,8 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 		}
 		members++
 	}
-	return 2*same > members || 2*max(ahead, behind) >= members || same+ahead+behind == members
+	isRight, isWrong, knowsAll := 2*same > members, 2*max(ahead, behind) >= members, same+ahead+behind == members
+	return isRight || isWrong || knowsAll
 }
 
 // JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is
