@@ -345,7 +345,7 @@ func (f *forwarding) askFallback(now core.Now, out *core.Out) (o outcome, found 
 			if n == self || here && c.status(n) != core.Alive {
 				continue
 			}
-			r.ask(now, r.calls.add(newFallback(n, l.Owners(r.partition)[0])), out)
+			r.askAsFallback(now, n, l.Owners(r.partition)[0], out)
 			return then(wait), true
 		}
 	}
