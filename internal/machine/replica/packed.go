@@ -101,7 +101,7 @@ func (c *packedCache) put(key string, value []byte) {
 // evict drops the oldest records until the size is within the limit.
 func (c *packedCache) evict() {
 	for c.size() > c.limit {
-		c.freeOldest(false)
+		c.freeOldest(func(uint64, slot) {})
 	}
 }
 
@@ -119,12 +119,13 @@ func (c *packedCache) free(hash uint64) {
 
 // compact moves the records of the oldest segments to the end, while more than half of the memory is unused.
 func (c *packedCache) compact(credit int) {
-	for c.credit += credit; len(c.segments) > 1 && 2*c.used < c.reserved; {
+	c.credit += credit
+	for len(c.segments) > 1 && 2*c.used < c.reserved {
 		if c.credit < cap(c.segments[0]) {
 			return
 		}
 		c.credit -= cap(c.segments[0])
-		c.freeOldest(true)
+		c.freeOldest(c.moveToEnd)
 	}
 	c.credit = 0
 }
@@ -144,8 +145,15 @@ func (c *packedCache) addSlot(size int) (slot, place) {
 	return c.segments[last][offset:], place{c.first + uint32(last), uint32(offset)}
 }
 
-// freeOldest frees the oldest segment. Its records move to the end if keep is set, and are dropped otherwise.
-func (c *packedCache) freeOldest(keep bool) {
+// moveToEnd copies a slot that has left the index into a new one.
+func (c *packedCache) moveToEnd(hash uint64, s slot) {
+	moved, at := c.addSlot(len(s))
+	copy(moved, s)
+	c.index[hash] = at
+}
+
+// freeOldest frees the oldest segment, and calls dropped for each of its records.
+func (c *packedCache) freeOldest(dropped func(hash uint64, s slot)) {
 	segment := c.segments[0]
 	for offset := 0; offset < len(segment); {
 		s := slotAt(segment[offset:])
@@ -153,11 +161,7 @@ func (c *packedCache) freeOldest(keep bool) {
 		if at, ok := c.index[hash]; ok && at == (place{c.first, uint32(offset)}) {
 			delete(c.index, hash)
 			c.used -= len(s)
-			if keep {
-				var moved slot
-				moved, c.index[hash] = c.addSlot(len(s))
-				copy(moved, s)
-			}
+			dropped(hash, s)
 		}
 		offset += len(s)
 	}
