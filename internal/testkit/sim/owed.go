@@ -75,7 +75,7 @@ func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
 	if o.byOldLayout {
 		must.except(must.mints, recentCopy)
 	}
-	if w.siteLost && !w.apart { // the other datacentre was lost and removed while the operation ran
+	if o.apart && w.siteLost && !w.apart { // the other datacentre was lost and removed while the operation ran
 		must.except(must.elsewhere, allDisksLost)
 	}
 	return must
