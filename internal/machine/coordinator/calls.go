@@ -71,6 +71,8 @@ type peer struct {
 	// lastTry is set if the present call is not repeated: the peer is dead, or has used up its retries and is the last resort.
 	lastTry bool
 
+	// known is the set whose digest the latest read has sent to the peer.
+	known version.Siblings
 	// answer is what the peer has answered to a read.
 	answer version.Siblings
 	// comparing is set if the peer may still mint the second version of an overwrite, by that answer.

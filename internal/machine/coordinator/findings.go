@@ -58,16 +58,16 @@ func (r *request) mergeOwn() {
 	r.c.merge(&r.found.merged, r.found.own)
 }
 
-// withKnownSet returns an answer with the set that its sender has left out, because this node has it too. ok is false if this
-// node has read another one since it asked. The peer is then asked again, like one that has not answered.
-func (r *request) withKnownSet(m core.Message) (whole core.Message, ok bool) {
+// withKnownSet returns an answer with the set that the peer has left out, because this node has it too. ok is false if the
+// answer is to an earlier question, which had the digest of another set.
+func (p *peer) withKnownSet(m core.Message) (whole core.Message, ok bool) {
 	reply, isRead := m.(*core.ReadReply)
 	if !isRead || reply.Same == 0 {
 		return m, true
 	}
 	filled := *reply
-	filled.Set = r.found.own
-	return &filled, reply.Same == core.DigestOf(r.found.own)
+	filled.Set = p.known
+	return &filled, reply.Same == core.DigestOf(p.known)
 }
 
 // mergeAnswer takes a peer's answer to a read.

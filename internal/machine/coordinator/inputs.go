@@ -50,7 +50,7 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if p == nil || p.State == quorum.Done || p.State == quorum.Idle {
 		return
 	}
-	answer, ok := r.withKnownSet(e.Msg)
+	answer, ok := p.withKnownSet(e.Msg)
 	if !ok {
 		return
 	}

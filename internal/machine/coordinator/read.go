@@ -71,7 +71,7 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	}
 	size := r.found.own.Size()
 	if size >= cmp.Or(r.c.config.DigestBytes, digestBytes) && r.c.view.Format >= core.FormatCells {
-		m.Known = core.DigestOf(r.found.own)
+		p.known, m.Known = r.found.own, core.DigestOf(r.found.own)
 	}
 	return m, size
 }

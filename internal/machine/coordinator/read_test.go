@@ -93,3 +93,28 @@ func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 		t.Errorf("the result is %+v", r)
 	}
 }
+
+// An owner leaves out the set that this node had when it asked. The answer counts although this node has read its hint since then.
+func TestAnswerWithoutASetCountsAfterOwnHints(t *testing.T) {
+	b := newBench(t, "a", 4)
+	b.configure(func(c *Config) { c.DigestBytes = 1 })
+	view := *b.Coordinator.view
+	view.Format = core.FormatNewest
+	b.setView(&view)
+	key, actor := b.key(false), version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	owners, _ := b.preference(key)
+	hinted, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
+	b.replica.Hint(b.now, &core.Hint{Key: newKey(key), Set: hinted, Owner: owners[1]}, false, &b.out)
+	b.commit()
+	b.believe(core.Dead, owners[1:]...)
+	b.get(key, core.Options{})
+	asked := b.take(owners[0])
+	known := asked.Msg.(*core.Read).Known
+	if known != core.DigestOf(version.Siblings{}) {
+		t.Fatalf("the read has the digest %x; want that of no versions", known)
+	}
+	b.answer(asked, &core.ReadReply{Same: known})
+	if r := b.result(); r.Code != core.CodeOK || !r.Set.Equal(hinted) {
+		t.Errorf("the result is %+v", r)
+	}
+}
