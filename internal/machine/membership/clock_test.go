@@ -163,3 +163,52 @@ func TestRepairedClocksAreComparedSoon(t *testing.T) {
 		t.Errorf("two rounds after the repair of the other clocks, this one is %v", got)
 	}
 }
+
+// A node loses its peers one after the other, and the last one has a wrong clock. The node must not refuse requests throughout the cut.
+func TestIsolatedNodeGoesByAllLastAnswers(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	n := nodes[0]
+	expect := func(when string, want core.ClockState) {
+		t.Helper()
+		w.run(time.Minute)
+		if got := n.view.Clock.At(n.now()); got != want {
+			t.Fatalf("%s the clock is %v; want %v", when, got, want)
+		}
+	}
+	nodes[2].ahead = time.Hour
+	expect("beside one wrong clock", core.ClockRight)
+	nodes[1].crash()
+	expect("with only the wrong clock to compare", core.ClockWrong)
+	nodes[2].crash()
+	expect("alone", core.ClockRight)
+}
+
+func TestIsolatedNodeKeepsAWrongClock(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	n := nodes[0]
+	n.ahead = time.Hour
+	w.run(time.Minute)
+	nodes[1].crash()
+	nodes[2].crash()
+	w.run(time.Minute)
+	if got := n.view.Clock.At(n.now()); got != core.ClockWrong {
+		t.Errorf("the clock is %v", got)
+	}
+}
+
+// A peer with a wrong clock still sends gossip, but gets no requests. Its last answer must not count for ever.
+func TestClockOfASilentPeerIsOutvoted(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	n := nodes[0]
+	nodes[2].ahead = time.Hour
+	nodes[1].crash()
+	w.run(time.Minute)
+	if got := n.view.Clock.At(n.now()); got != core.ClockWrong {
+		t.Fatalf("with only the wrong clock to compare, this one is %v", got)
+	}
+	w.cut[[2]string{"n1:1", "n3:1"}] = true
+	w.run(4 * n.cfg.GossipInterval)
+	if got := n.view.Clock.At(n.now()); got != core.ClockRight {
+		t.Errorf("the other clock cannot be compared any more, and this one is %v", got)
+	}
+}

@@ -8,8 +8,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// maxClockTrip is the longest round trip after which clocks are compared.
-const maxClockTrip = core.NormalClockError
+const (
+	// maxClockTrip is the longest round trip after which clocks are compared.
+	maxClockTrip = core.NormalClockError
+
+	// answeringIntervals is for how many gossip intervals a peer counts as answering. A node with a wrong clock asks in each round.
+	answeringIntervals = 2
+)
 
 // compareClock compares the wall clock of a peer with this node's, at the answer to a request.
 func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall int64) {
@@ -55,17 +60,13 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 // JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is
 // right. If no peer with a known clock is alive, the last result stays.
 func (h *Monitor) JudgeClock(now core.Now) {
-	origin := now.Wall - now.Mono
-	offsets := make([]time.Duration, 1, 1+len(h.peers)) // of this node from each member, itself included
-	for _, p := range h.peers {
-		if p.clockKnown && p.Status == core.Alive {
-			offsets = append(offsets, origin-p.clockOrigin)
-		}
-	}
-	next := core.Clock{State: core.ClockRight, Origin: origin}
+	offsets := h.clockOffsets(now, func(p *Peer) bool { return p.Status == core.Alive })
+	next := core.Clock{State: core.ClockRight, Origin: now.Wall - now.Mono}
 	switch {
 	case len(h.peers) > 0 && !h.compared:
 		next, offsets = core.Clock{}, offsets[:1]
+	case (h.Clock.State == core.ClockWrong || !isNearMedian(offsets)) && h.onlySilentPeersDisagree(now):
+		offsets = h.clockOffsets(now, anyPeer)
 	case len(h.peers) > 0 && len(offsets) == 1:
 		return
 	}
@@ -82,6 +83,31 @@ func (h *Monitor) JudgeClock(now core.Now) {
 		h.Clock = next
 		h.Revision++
 	}
+}
+
+// onlySilentPeersDisagree reports whether this node's clock is right by the last answers of all peers, and also by those of the
+// peers that still answer. A node that is cut off would otherwise go by the few peers that it has lost last, throughout the cut.
+func (h *Monitor) onlySilentPeersDisagree(now core.Now) bool {
+	answers := func(p *Peer) bool { return now.Mono-p.LastAnswer <= h.detector.intervals(answeringIntervals) }
+	all := h.clockOffsets(now, anyPeer)
+	return len(all) > 1 && isNearMedian(all) && isNearMedian(h.clockOffsets(now, answers))
+}
+
+func anyPeer(*Peer) bool { return true }
+
+func isNearMedian(offsets []time.Duration) bool {
+	return farthestMedian(offsets).Abs() <= core.MaxClockError
+}
+
+// clockOffsets returns how far this node's clock is ahead of itself, and of each known clock of some peers.
+func (h *Monitor) clockOffsets(now core.Now, counts func(*Peer) bool) []time.Duration {
+	offsets := make([]time.Duration, 1, 1+len(h.peers))
+	for _, p := range h.peers {
+		if p.clockKnown && counts(p) {
+			offsets = append(offsets, now.Wall-now.Mono-p.clockOrigin)
+		}
+	}
+	return offsets
 }
 
 // halfSharesClock reports whether at least half of the members have this node's time: of those that run, or of all by their

@@ -48,7 +48,8 @@
 // Each gossip message has the wall clock of its sender. The answer to a request was sent
 // between the request and its arrival, so half of the round trip is the largest error of a
 // comparison. This node's clock is right if it is near the median of all that it knows.
-// While it is wrong, the node refuses requests, so each round also asks all peers that had another time.
+// While it is wrong, the node refuses requests, so each round also asks all peers that had another time. If these
+// stop answering, the last answers of all peers decide, including those of dead peers.
 //
 // # Decisions
 //
