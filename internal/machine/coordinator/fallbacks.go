@@ -26,14 +26,15 @@ type fallbacks struct {
 // Fallbacks returns the nodes that may still be asked to vote for an owner: members on a
 // preference list that are no owners in one layout at least. Those that are alive come first. Dead
 // ones are left out, so that a request that cannot succeed ends at once. Last come the fallbacks
-// that were asked for an owner which has then answered itself.
+// that were asked, and are no longer needed for their owner.
 func (r *request) Fallbacks() []id.Node {
 	f := &r.fallbacks
 	if !f.known {
 		r.lookUpFallbacks()
 	}
+	f.nodes = slices.DeleteFunc(f.nodes, func(n id.Node) bool { return r.calls.fallback(n) != nil }) // they may have failed since
 	for i := range r.calls.peers {
-		if p := &r.calls.peers[i]; r.isUnneeded(p) && !slices.Contains(f.nodes, p.Node) {
+		if p := &r.calls.peers[i]; r.isUnneeded(p) {
 			f.nodes = append(f.nodes, p.Node)
 		}
 	}
@@ -57,10 +58,13 @@ func (r *request) lookUpFallbacks() {
 	}
 }
 
-// isUnneeded reports whether p is a working fallback for an owner that has voted itself. The answer to a forward is no vote,
-// so a forward frees no fallback.
+// isUnneeded reports whether p is a working fallback for an owner that has voted itself, or is an owner no longer. The
+// answer to a forward is no vote, so a forward frees no fallback.
 func (r *request) isUnneeded(p *peer) bool {
-	return p.For != "" && p.State != quorum.Failed && r.stateOf(p.For) == quorum.Done && !r.calls.policy.executes
+	if p.For == "" || p.State == quorum.Failed || r.calls.policy.executes {
+		return false
+	}
+	return r.stateOf(p.For) == quorum.Done || !r.c.view.Layouts.Owns(p.For, r.partition)
 }
 
 // mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
