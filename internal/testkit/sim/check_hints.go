@@ -198,10 +198,7 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
 		set = set.WithoutEnded(int64(epoch + c.endedBy())).Shape()
-		set.Versions = slices.DeleteFunc(set.Versions, func(v version.Version) bool {
-			at, minted := k.At(v.Dot)
-			return minted && k.removedLives.Has(at)
-		})
+		set.Versions = slices.DeleteFunc(set.Versions, k.isOfRemovedLife)
 		return set
 	}
 	for _, stored := range copies[1:] {

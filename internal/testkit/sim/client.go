@@ -345,7 +345,7 @@ func (w *workload) noteBegin(o *operation) {
 func (w *workload) noteEarlier(o *operation) {
 	o.began = w.now
 	if o.write != nil && o.key.mixed != nil {
-		o.write.covered = o.key.forgotten.Clone()
+		o.write.covered = o.key.forgottenFor(o.write)
 	}
 	switch {
 	case o.write == nil || o.key.mixed == nil:

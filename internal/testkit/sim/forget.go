@@ -14,6 +14,17 @@ func (k *keyHistory) isForgotten(d version.Dot) bool {
 	return ok && k.forgotten.Has(i)
 }
 
+// forgottenFor returns the forgotten mints that a new write counts as seen. The number of a forgotten increment may be part of a
+// newer version, which a put or delete by context replaces only if its client has read that version.
+func (k *keyHistory) forgottenFor(wr *write) (seen audit.Set) {
+	k.forgotten.Each(func(i int) {
+		if !wr.change.ByContext || !k.mints[i].write.counts() {
+			seen.Add(i)
+		}
+	})
+	return seen
+}
+
 // markForgotten marks the versions of a set, and all that they have replaced, as forgotten.
 // They need not be found any more.
 func (h *history) markForgotten(k *keyHistory, set version.Siblings) {
@@ -63,11 +74,28 @@ func (w *world) checkForgetting() {
 	const pause = time.Minute // of the searches, if a member did not answer just before
 	w.runUntil(w.now + w.plan.forgetTime() + pause)
 	for _, o := range equal {
-		if o.write.outcome == audit.Done {
+		if o.write.outcome == audit.Done && (w.plan.AntiEntropy > 0 || !w.keepsRemovedLife(o.key)) {
 			w.emit(longEqual{o.key, o.write.tombstone})
 		}
 	}
 	w.writeAll(true, func(e ending) (write, remove bool) { return e == endRecreated, false })
+}
+
+// keepsRemovedLife reports whether a node has missed the removal of hidden lives. A write keeps their ends, so it does not make
+// the owners equal.
+func (w *facts) keepsRemovedLife(k *keyHistory) bool {
+	for p := range w.members() {
+		if slices.ContainsFunc(p.latest[k.index].Versions, k.isOfRemovedLife) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOfRemovedLife reports whether some node has removed a version with its hidden life.
+func (k *keyHistory) isOfRemovedLife(v version.Version) bool {
+	at, minted := k.At(v.Dot)
+	return minted && k.removedLives.Has(at)
 }
 
 // writeAll writes to the keys that f chooses by their endings. The writes have no context if
