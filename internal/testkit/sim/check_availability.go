@@ -146,10 +146,10 @@ func (c availabilityChecker) forwardsWork(a *attempt, at reach) bool {
 // steps: it is forwarded, reads and writes.
 func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) time.Duration {
 	o, step := a.operation, time.Duration(bits.OnesCount32(failed))*c.plan.PeerTimeout
-	views := []*core.View{a.view}
+	var views []*core.View
 	for p := range c.membersIn(at.working) {
 		if p == at.coordinator || o.write != nil && p.isIn(o.write.forwardedTo) {
-			views = append(views, p.view)
+			views = append(views, p.viewsSince(a.began)...)
 		}
 	}
 	for q := range c.membersIn(failed) {

@@ -28,12 +28,13 @@ type process struct {
 	agreed   core.Format // in its latest view of the cluster
 	created  bool        // it was started at least once
 
-	up          bool
-	gen         uint32        // grows with each start and end, so that events of an earlier process are ignored
-	born        time.Duration // time of the start, at which Mono is 0
-	skew        time.Duration // error of the wall clock
-	view        *core.View    // the newest view of this process
-	servesSince time.Duration // time of its first view
+	up           bool
+	gen          uint32        // grows with each start and end, so that events of an earlier process are ignored
+	born         time.Duration // time of the start, at which Mono is 0
+	skew         time.Duration // error of the wall clock
+	view         *core.View    // the newest view of this process
+	earlierViews []earlierView // that running requests may have used
+	servesSince  time.Duration // time of its first view
 	peerOpinions
 	ctl    *loop
 	shards []*loop
@@ -90,6 +91,23 @@ func (p *process) loop(index int) *loop {
 	return p.shards[index]
 }
 
+// earlierView is a view that a newer one has replaced.
+type earlierView struct {
+	view  *core.View
+	until time.Duration
+}
+
+// viewsSince returns the views that a process has had during a request.
+func (p *process) viewsSince(began time.Duration) []*core.View {
+	views := []*core.View{p.view}
+	for _, e := range p.earlierViews {
+		if e.until >= began {
+			views = append(views, e.view)
+		}
+	}
+	return views
+}
+
 // noteView handles a new view of a process. The first node's cluster is the one that all others
 // join.
 func (w *world) noteView(p *process, v *core.View) {
@@ -103,6 +121,9 @@ func (w *world) noteView(p *process, v *core.View) {
 	w.emit(viewChanges{p, v})
 	if p.view == nil {
 		p.servesSince = w.now
+	} else {
+		isOld := func(e earlierView) bool { return e.until < w.now-longestRequest }
+		p.earlierViews = append(slices.DeleteFunc(p.earlierViews, isOld), earlierView{p.view, w.now})
 	}
 	p.view = v
 	if p.index == 0 && w.cluster == 0 {
