@@ -18,6 +18,8 @@ type transaction struct {
 	set     version.Siblings // after the steps so far
 	// typ is the type that the sender assumes unless the key is missing: what the first step found, or the latest one added.
 	typ types.Type
+	// passed is the expiry of the latest step for which expiryOf has returned a later one, or 0.
+	passed int64
 }
 
 // applyTransaction is applyUpdate for a transaction. The result has no delta, so each owner gets all steps at once.
@@ -40,6 +42,9 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 			return rec, core.LocalResult{Code: code}
 		}
 	}
+	if code := t.restoreExpiry(); code != core.CodeOK {
+		return rec, core.LocalResult{Code: code}
+	}
 	rec.epoch, rec.set = actor.Epoch, t.set
 	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found}
 }
@@ -49,9 +54,13 @@ func (t *transaction) apply(s *types.Step) core.Code {
 	if t.deletesNothing(s) || !s.Holds(t.set, t.write.Wall) {
 		return core.CodeOK
 	}
-	after, result := t.mint(s)
+	expires := t.expiryOf(s)
+	after, result := t.mint(s, expires)
 	if result.Code == core.CodeOK {
 		t.set = after.set
+		if s.Expires != 0 && s.Expires < expires {
+			t.passed = s.Expires
+		}
 		if added := s.Adds(); added != types.None {
 			t.typ = added
 		}
@@ -79,10 +88,10 @@ func (t *transaction) senderForesees(code core.Code) bool {
 }
 
 // mint applies a step as a single write.
-func (t *transaction) mint(s *types.Step) (record, core.LocalResult) {
+func (t *transaction) mint(s *types.Step, expires int64) (record, core.LocalResult) {
 	w := t.write
 	w.Update, w.Known, w.Overwrite = s.Update, version.Siblings{}, true
-	w.Write = version.Write{ID: w.Write.ID, Timestamp: w.Wall, Tombstone: s.Kind == types.StepDelete, Expires: t.expiryOf(s), Data: s.Value}
+	w.Write = version.Write{ID: w.Write.ID, Timestamp: w.Wall, Tombstone: s.Kind == types.StepDelete, Expires: expires, Data: s.Value}
 	if s.Kind == types.StepUpdate { // it needs the stored record, to know which versions are durable
 		return t.replica.applyUpdate(t.stored, t.set, t.actor, &w)
 	}
@@ -100,4 +109,15 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 		return s.Expires
 	}
 	return max(s.Expires, at+1)
+}
+
+// restoreExpiry writes the expiry that expiryOf has postponed, if the key still has it after the last step. Otherwise the next write at
+// the same instant would find the key, and could extend it.
+func (t *transaction) restoreExpiry() core.Code {
+	if at := t.write.Wall; t.passed == 0 || types.Ends(t.set, at) != at+1 {
+		return core.CodeOK
+	}
+	after, result := t.mint(&types.Step{Update: types.EndUpdate()}, t.passed)
+	t.set = after.set
+	return result.Code
 }

@@ -53,6 +53,21 @@ func expireBetweenSteps(t *testing.T) string {
 	return a.transact(core.CodeOK, nil, set, stepFor(types.Value, types.Add, "")) + a.differs(200, "")
 }
 
+// A transaction arrives after the end of its TTL, and the owner executes the next write at the same instant.
+func TestLateTransactionLeavesExpiredKey(t *testing.T) {
+	late, add := types.Step{Update: types.EndUpdate(), Expires: 90}, stepFor(types.Set, types.Put, "old")
+	for _, steps := range [][]types.Step{{add, late}, {add, late, add}, {{Kind: types.StepPut, Value: []byte("5"), Expires: 90}}} {
+		a, _ := twoOwners(t)
+		a.wall = 99 // the write advances it to 100
+		failure := a.transact(core.CodeOK, nil, steps...) + a.differs(100, "")
+		a.wall = 99
+		failure += a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "new"), types.Step{Update: types.EndUpdate(), Expires: 500})
+		if failure += a.differs(200, "new until 500"); failure != "" {
+			t.Errorf("%d steps: %s", len(steps), failure)
+		}
+	}
+}
+
 // A map hides a concurrent set. HDEL of its last field uncovers the set, so HSET fails, although the snapshot shows a map.
 func skipUnforeseen(t *testing.T) string {
 	a, b := twoOwners(t)
