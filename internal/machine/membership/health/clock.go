@@ -12,7 +12,8 @@ const (
 	// maxClockTrip is the longest round trip after which clocks are compared.
 	maxClockTrip = core.NormalClockError
 
-	// answeringIntervals is for how many gossip intervals a peer counts as answering. A node with a wrong clock asks in each round.
+	// answeringIntervals is the number of gossip intervals after its last answer in which a peer still counts as answering. It can be
+	// small, because a node with a wrong clock sends requests to its peers in each interval.
 	answeringIntervals = 2
 )
 
@@ -23,7 +24,7 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 	}
 	p.clockOrigin, p.clockKnown, h.compared = time.Duration(wall)+trip/2-now.Mono, true, true
 	// Writes of keys that end wait until the clock is right, so this does not wait for the next round of gossip if it need not.
-	if right := h.Clock.At(now) == core.ClockRight; right && !p.hasSameClock(now) || !right && h.knowsEnoughClocks(now) {
+	if right := h.Clock.At(now) == core.ClockRight; right && p.HasOtherClock(now) || !right && h.knowsEnoughClocks(now) {
 		h.JudgeClock(now)
 	}
 }
@@ -31,9 +32,12 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 // HasOtherClock reports whether the peer's latest answer had another time than this node has.
 func (p *Peer) HasOtherClock(now core.Now) bool { return p.clockKnown && !p.hasSameClock(now) }
 
-func (p *Peer) hasSameClock(now core.Now) bool {
-	return (now.Wall - now.Mono - p.clockOrigin).Abs() <= core.MaxClockError
-}
+func (p *Peer) hasSameClock(now core.Now) bool { return isTolerated(p.clockOffset(now)) }
+
+// clockOffset returns how far this node's clock is ahead of the peer's.
+func (p *Peer) clockOffset(now core.Now) time.Duration { return now.Wall - now.Mono - p.clockOrigin }
+
+func isTolerated(offset time.Duration) bool { return offset.Abs() <= core.MaxClockError }
 
 // knowsEnoughClocks reports whether further answers cannot change the result. The first ones may come from clocks that are
 // wrong too, and a node that trusts its clock drops expired values at once.
@@ -46,7 +50,7 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 		case !p.clockKnown:
 		case p.hasSameClock(now):
 			same++
-		case p.clockOrigin > now.Wall-now.Mono:
+		case p.clockOffset(now) < 0:
 			ahead++
 		default:
 			behind++
@@ -57,22 +61,20 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 	return isRight || isWrong || knowsAll
 }
 
-// JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is
-// right. If no peer with a known clock is alive, the last result stays.
+// JudgeClock decides whether this node's wall clock is right, by its offset from the clocks of its peers. A node that is alone is
+// right. Without an offset, the last result stays.
 func (h *Monitor) JudgeClock(now core.Now) {
-	offsets := h.clockOffsets(now, func(p *Peer) bool { return p.Status == core.Alive })
 	next := core.Clock{State: core.ClockRight, Origin: now.Wall - now.Mono}
+	offset, known := h.offsetFromPeers(now)
 	switch {
 	case len(h.peers) > 0 && !h.compared:
-		next, offsets = core.Clock{}, offsets[:1]
-	case (h.Clock.State == core.ClockWrong || !isNearMedian(offsets)) && h.onlySilentPeersDisagree(now):
-		offsets = h.clockOffsets(now, anyPeer)
-	case len(h.peers) > 0 && len(offsets) == 1:
+		next, offset = core.Clock{}, 0
+	case len(h.peers) > 0 && !known:
 		return
 	}
-	h.ClockOffset = farthestMedian(offsets)
-	if h.ClockOffset.Abs() > core.MaxClockError {
-		next.State, next.Offset = core.ClockWrong, h.ClockOffset
+	h.ClockOffset = offset
+	if !isTolerated(offset) {
+		next.State, next.Offset = core.ClockWrong, offset
 		next.Tied = h.halfSharesClock(now)
 	}
 	if next.Tied && bug.On(bug.TrustTiedClock) {
@@ -85,29 +87,33 @@ func (h *Monitor) JudgeClock(now core.Now) {
 	}
 }
 
-// onlySilentPeersDisagree reports whether this node's clock is right by the last answers of all peers, and also by those of the
-// peers that still answer. A node that is cut off would otherwise go by the few peers that it has lost last, throughout the cut.
-func (h *Monitor) onlySilentPeersDisagree(now core.Now) bool {
+// offsetFromPeers returns the medianOffset of the peers that are alive. But a node that is cut off would then go by the few peers that
+// it has lost last, throughout the cut. So the last answers of all peers count instead, if the clock is right by these, and also by
+// the peers that still answer.
+func (h *Monitor) offsetFromPeers(now core.Now) (offset time.Duration, known bool) {
+	offset, known = h.medianOffset(now, func(p *Peer) bool { return p.Status == core.Alive })
+	if isTolerated(offset) && h.Clock.State != core.ClockWrong {
+		return offset, known
+	}
 	answers := func(p *Peer) bool { return now.Mono-p.LastAnswer <= h.detector.intervals(answeringIntervals) }
-	all := h.clockOffsets(now, anyPeer)
-	return len(all) > 1 && isNearMedian(all) && isNearMedian(h.clockOffsets(now, answers))
+	fromAll, knowsAny := h.medianOffset(now, func(*Peer) bool { return true })
+	fromAnswering, _ := h.medianOffset(now, answers)
+	if knowsAny && isTolerated(fromAll) && isTolerated(fromAnswering) {
+		return fromAll, true
+	}
+	return offset, known
 }
 
-func anyPeer(*Peer) bool { return true }
-
-func isNearMedian(offsets []time.Duration) bool {
-	return farthestMedian(offsets).Abs() <= core.MaxClockError
-}
-
-// clockOffsets returns how far this node's clock is ahead of itself, and of each known clock of some peers.
-func (h *Monitor) clockOffsets(now core.Now, counts func(*Peer) bool) []time.Duration {
-	offsets := make([]time.Duration, 1, 1+len(h.peers))
+// medianOffset returns how far this node's clock is ahead of the median of its own and of the peers that count. known is false if
+// none of these peers has a known clock.
+func (h *Monitor) medianOffset(now core.Now, counts func(*Peer) bool) (offset time.Duration, known bool) {
+	offsets := make([]time.Duration, 1, 1+len(h.peers)) // the first one is this node's
 	for _, p := range h.peers {
 		if p.clockKnown && counts(p) {
-			offsets = append(offsets, now.Wall-now.Mono-p.clockOrigin)
+			offsets = append(offsets, p.clockOffset(now))
 		}
 	}
-	return offsets
+	return farthestMedian(offsets), len(offsets) > 1
 }
 
 // halfSharesClock reports whether at least half of the members have this node's time: of those that run, or of all by their
