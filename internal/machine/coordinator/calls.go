@@ -71,8 +71,9 @@ type peer struct {
 	// lastTry is set if the present call is not repeated: the peer is dead, or has used up its retries and is the last resort.
 	lastTry bool
 
-	// known is the set whose digest the latest read has sent to the peer.
-	known version.Siblings
+	// known is the set whose digest, knownDigest, the latest read has sent to the peer.
+	known       version.Siblings
+	knownDigest uint64
 	// answer is what the peer has answered to a read.
 	answer version.Siblings
 	// comparing is set if the peer may still mint the second version of an overwrite, by that answer.

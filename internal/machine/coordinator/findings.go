@@ -67,7 +67,7 @@ func (p *peer) withKnownSet(m core.Message) (whole core.Message, ok bool) {
 	}
 	filled := *reply
 	filled.Set = p.known
-	return &filled, reply.Same == core.DigestOf(p.known)
+	return &filled, reply.Same == p.knownDigest
 }
 
 // mergeAnswer takes a peer's answer to a read.

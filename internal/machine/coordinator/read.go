@@ -71,7 +71,8 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	}
 	size := r.found.own.Size()
 	if size >= cmp.Or(r.c.config.DigestBytes, digestBytes) && r.c.view.Format >= core.FormatCells {
-		p.known, m.Known = r.found.own, core.DigestOf(r.found.own)
+		p.known, p.knownDigest = r.found.own, core.DigestOf(r.found.own)
+		m.Known = p.knownDigest
 	}
 	return m, size
 }
