@@ -58,7 +58,7 @@ func (l *Span) HasExpired(at int64) bool { return l.Expires != 0 && l.Expires <=
 
 // began returns when the life began, for comparisons with other lives. A set or map began before its expiry, even if a wrong clock has
 // given it a later birth. Otherwise it would overlap the lives after its expiry, and these would begin as expired.
-// Links are written and compared with Born itself. A later birth can only make them extend more lives.
+// Links are written and compared with Born itself.
 func (l *Span) began() int64 {
 	if l.Life.IsCollection() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
 		return l.Own - 1
