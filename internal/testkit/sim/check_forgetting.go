@@ -65,8 +65,12 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 	for _, l := range layouts {
 		for _, owner := range l.Owners(l.At(k.position())) {
 			q := c.nodes[peerIndex(owner)]
+			confirmed := q.durable[k.index].Clock
+			if q.lostDisk.notRestored { // it may have lost the key after its last answer in the round
+				confirmed = confirmed.Join(q.lostDisk.covered[k.index])
+			}
 			for i := range set.Versions {
-				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) {
+				if d := set.Versions[i].Dot; !k.isForgotten(d) && !confirmed.Covers(d) {
 					c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
 				}
 			}
