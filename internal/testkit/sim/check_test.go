@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -401,6 +402,27 @@ func TestIncorrectReaping(t *testing.T) {
 	tombstone = s.remove(set, 0, 1, 2)
 	forgetChecker{s.w.facts}.checkPruned(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
 	s.expect("forgetting") // the tombstone's own entry
+}
+
+// An owner loses its disk between its last answer in a round and the removal.
+func TestReapingBesideLostDisk(t *testing.T) {
+	s := newStory(t)
+	_, set, _ := s.put(version.Siblings{}, nil)
+	s.remove(set, 0, 1, 2)
+	s.w.replaceDisk(s.w.nodes[2], nil)
+	s.removeRecord(0)
+	s.expect()
+}
+
+func TestRemovedOwnersOfGuardedKeys(t *testing.T) {
+	layouts := []*ring.Layout{newStory(t).layout}
+	disks := []decision.Disk{{Node: "n1", Instance: 1}, {Node: "n2", Instance: 2}}
+	if lacksMajority(decision.NewGroup(layouts, disks)) {
+		t.Error("two of three owners count as no majority")
+	}
+	if !lacksMajority(decision.NewGroup(layouts, disks[:1])) {
+		t.Error("one of three owners counts as a majority")
+	}
 }
 
 // TestSloppyWriteMayBeMissed checks that a strict read need not find a write with a sloppy

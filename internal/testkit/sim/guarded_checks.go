@@ -182,7 +182,7 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	w := g.w
 	g.stats.Answers++
 	stable := g.disks.changed+10*time.Second < call.began && p.view != nil && p.view.Guard != nil && !p.view.Guard.IsChanging()
-	if !stable || hasRemovedMajority(p.view.Guard.Newest()) || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
+	if !stable || lacksMajority(p.view.Guard.Newest()) || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
 		return
 	}
 	needed := append(slices.Collect(w.members()), p)
@@ -201,9 +201,9 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	}
 }
 
-// hasRemovedMajority reports whether a partition has no majority without its removed owners. These stay in the group, without a disk,
+// lacksMajority reports whether a partition has no majority without its removed owners. These stay in the group, without a disk,
 // if they were removed during a layout change.
-func hasRemovedMajority(g *decision.Group) bool {
+func lacksMajority(g *decision.Group) bool {
 	for p := range ring.Partition(g.Layouts[0].Partitions()) {
 		withDisk := 0
 		for _, d := range g.Owners(p) {
