@@ -18,8 +18,8 @@ type transaction struct {
 	set     version.Siblings // after the steps so far
 	// typ is the type that the sender assumes unless the key is missing: what the first step found, or the latest one added.
 	typ types.Type
-	// passed is the expiry of the latest step for which expiryOf has returned a later one, or 0.
-	passed int64
+	// pastExpiry is the expiry that a step has asked for, if it was already past and expiryOf has postponed it. Otherwise it is 0.
+	pastExpiry int64
 }
 
 // applyTransaction is applyUpdate for a transaction. The result has no delta, so each owner gets all steps at once.
@@ -59,7 +59,7 @@ func (t *transaction) apply(s *types.Step) core.Code {
 	if result.Code == core.CodeOK {
 		t.set = after.set
 		if s.Expires != 0 && s.Expires < expires {
-			t.passed = s.Expires
+			t.pastExpiry = s.Expires
 		}
 		if added := s.Adds(); added != types.None {
 			t.typ = added
@@ -111,13 +111,13 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 	return max(s.Expires, at+1)
 }
 
-// restoreExpiry writes the expiry that expiryOf has postponed, if the key still has it after the last step. Otherwise the next write at
-// the same instant would find the key, and could extend it.
+// restoreExpiry writes pastExpiry after the last step, unless a later step has replaced the postponed expiry. With the postponed
+// expiry, the next write at the same instant would find the key, and could extend it.
 func (t *transaction) restoreExpiry() core.Code {
-	if at := t.write.Wall; t.passed == 0 || types.Ends(t.set, at) != at+1 {
+	if at := t.write.Wall; t.pastExpiry == 0 || types.Ends(t.set, at) != at+1 {
 		return core.CodeOK
 	}
-	after, result := t.mint(&types.Step{Update: types.EndUpdate()}, t.passed)
+	after, result := t.mint(&types.Step{Update: types.EndUpdate()}, t.pastExpiry)
 	t.set = after.set
 	return result.Code
 }

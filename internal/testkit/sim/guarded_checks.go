@@ -201,8 +201,8 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	}
 }
 
-// lacksMajority reports whether a partition has no majority without its removed owners. These stay in the group, without a disk,
-// if they were removed during a layout change.
+// lacksMajority reports whether too few owners of some partition have a disk to form a majority. A node that is removed during a
+// layout change stays an owner, but has no disk.
 func lacksMajority(g *decision.Group) bool {
 	for p := range ring.Partition(g.Layouts[0].Partitions()) {
 		withDisk := 0

@@ -12,8 +12,8 @@ const (
 	// maxClockTrip is the longest round trip after which clocks are compared.
 	maxClockTrip = core.NormalClockError
 
-	// answeringIntervals is the number of gossip intervals after its last answer in which a peer still counts as answering. It can be
-	// small, because a node with a wrong clock sends requests to its peers in each interval.
+	// answeringIntervals is a number of gossip intervals. A peer counts as answering for so long after its last answer. The number can
+	// be small: while its clock counts as wrong, a node asks the peers with another time in each interval.
 	answeringIntervals = 2
 )
 
@@ -62,7 +62,7 @@ func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
 }
 
 // JudgeClock decides whether this node's wall clock is right, by its offset from the clocks of its peers. A node that is alone is
-// right. Without an offset, the last result stays.
+// right. If the offset is unknown, the last result stays.
 func (h *Monitor) JudgeClock(now core.Now) {
 	next := core.Clock{State: core.ClockRight, Origin: now.Wall - now.Mono}
 	offset, known := h.offsetFromPeers(now)
@@ -87,9 +87,11 @@ func (h *Monitor) JudgeClock(now core.Now) {
 	}
 }
 
-// offsetFromPeers returns the medianOffset of the peers that are alive. But a node that is cut off would then go by the few peers that
-// it has lost last, throughout the cut. So the last answers of all peers count instead, if the clock is right by these, and also by
-// the peers that still answer.
+// offsetFromPeers returns how far this node's clock is ahead of the cluster's. It usually compares with the peers that are alive.
+//
+// A node that is cut off loses its peers one by one. If the last one had a wrong clock, the node would distrust its own clock
+// throughout the cut. So it compares with the last answers of all peers instead, if two groups confirm its clock: all peers, and the
+// peers that still answer.
 func (h *Monitor) offsetFromPeers(now core.Now) (offset time.Duration, known bool) {
 	offset, known = h.medianOffset(now, func(p *Peer) bool { return p.Status == core.Alive })
 	if isTolerated(offset) && h.Clock.State != core.ClockWrong {
@@ -104,8 +106,8 @@ func (h *Monitor) offsetFromPeers(now core.Now) (offset time.Duration, known boo
 	return offset, known
 }
 
-// medianOffset returns how far this node's clock is ahead of the median of its own and of the peers that count. known is false if
-// none of these peers has a known clock.
+// medianOffset returns how far this node's clock is ahead of the median clock. The median includes this node, and the peers for which
+// counts returns true. known is false if none of these peers has a known clock.
 func (h *Monitor) medianOffset(now core.Now, counts func(*Peer) bool) (offset time.Duration, known bool) {
 	offsets := make([]time.Duration, 1, 1+len(h.peers)) // the first one is this node's
 	for _, p := range h.peers {
