@@ -7,6 +7,7 @@
 //	backup_test.go    backups
 //	guarded_test.go   the guarded keys in both
 //	rows_test.go      the ranges and watches of the rows in both
+//	hidden_test.go    the hidden lives in the data directories
 //	users_test.go     the file of users
 //	formats_test.go   the table of format versions in the manual
 //

@@ -66,7 +66,7 @@ func setOf(replica json.RawMessage) (set version.Siblings, err error) {
 	}
 	for i := range reply.Values {
 		v := &reply.Values[i]
-		one := version.Version{Timestamp: v.Timestamp.UnixNano(), Tombstone: v.IsTombstone, Dropped: v.IsDropped, Data: v.Data}
+		one := version.Version{Timestamp: v.Timestamp.UnixNano(), Tombstone: v.IsTombstone, Dropped: v.IsDropped, Born: v.Born, Data: v.Data}
 		if !v.Expires.IsZero() {
 			one.Expires = v.Expires.UnixNano()
 		}

@@ -34,7 +34,7 @@ func releases(t *testing.T) (all []string) {
 	for _, f := range folders {
 		all = append(all, f.Name())
 	}
-	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.LatestCommit()} {
+	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.LatestCommit()} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))
 		}
@@ -117,6 +117,7 @@ func (s *openedStore) test() {
 		s.await(n.ID()+" to serve", func() bool { return n.Status().Serving })
 		s.compareLayout(n)
 		s.compareCopies(n)
+		s.compareHiddenLives(n)
 	}
 	s.stopAfterFaults()
 	returned := time.Now()
@@ -281,6 +282,11 @@ func (s *openedStore) compareLayout(n *dynamo.Node) {
 	s.fatal(err)
 	if lost := missing(before, now); lost != "" {
 		s.errorf("the layout on %s: %s", n.ID(), lost)
+	}
+	var layout struct{ Fallbacks int }
+	s.fatal(json.Unmarshal(now, &layout))
+	if released.HidesLives(s.release) && layout.Fallbacks != s.store.Fallbacks {
+		s.errorf("the limit of fallbacks on %s is %d; want %d", n.ID(), layout.Fallbacks, s.store.Fallbacks)
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -42,6 +43,16 @@ func in(round int, write func(w *writer)) func(w *writer) {
 		if w.round == round {
 			write(w)
 		}
+	}
+}
+
+// livesTwice returns a function that writes a key, lets it expire and writes it again. So each round leaves one more hidden life
+// beside the present content.
+func livesTwice(write func(w *writer)) func(w *writer) {
+	return func(w *writer) {
+		write(w)
+		w.endSoon()
+		write(w)
 	}
 }
 
@@ -119,6 +130,7 @@ func counterKinds() []kind {
 		{name: "counter with a TTL", typ: released.Counter, write: func(w *writer) {
 			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "expires="+farEnd().Format(time.RFC3339), `{"add":1}`)
 		}},
+		{name: "counter with hidden lives", typ: released.Counter, write: livesTwice(count)},
 		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.endSoon() }},
 	}
 }
@@ -143,6 +155,7 @@ func setKinds() []kind {
 		{name: "emptied set", typ: released.Set, write: func(w *writer) { w.change(0, `{"add":["gone"]}`); w.change(1, `{"remove":["gone"]}`) }},
 		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.delete("") }},
 		{name: "ending set", typ: released.Set, write: func(w *writer) { fill(w); w.end(farEnd()) }},
+		{name: "set with hidden lives", typ: released.Set, write: livesTwice(func(w *writer) { w.change(0, `{"add":["%s"]}`, rand.Text()) })},
 		{name: "ended set", typ: released.Set, write: func(w *writer) { fill(w); w.endSoon() }},
 	}
 }
@@ -177,6 +190,7 @@ func mapKinds() []kind {
 		}},
 		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.delete("") }},
 		{name: "ending map", typ: released.Map, write: func(w *writer) { fill(w); w.end(farEnd()) }},
+		{name: "map with hidden lives", typ: released.Map, write: livesTwice(fill)},
 		{name: "ended map", typ: released.Map, write: func(w *writer) { fill(w); w.endSoon() }},
 		{name: "map before", typ: released.Counter, write: func(w *writer) {
 			if w.round == first {
@@ -252,13 +266,16 @@ func (w *writer) overwrite(at int, parameters, value string) {
 // end lets the key end at a time.
 func (w *writer) end(at time.Time) {
 	if w.err == nil {
-		w.err = released.End(w.ctx, w.addr(0), w.key, at)
+		w.err = released.End(w.ctx, w.addr(0), w.key, "expires="+at.Format(time.RFC3339))
 	}
 }
 
 // endSoon lets the key end, and waits until it has.
 func (w *writer) endSoon() {
-	if w.end(time.Now().Add(200 * time.Millisecond)); w.err != nil {
+	if w.err == nil {
+		w.err = released.End(w.ctx, w.addr(0), w.key, "ttl=200ms") // on a busy machine, a time could pass before the node checks it
+	}
+	if w.err != nil {
 		return
 	}
 	w.err = released.Await(w.ctx, w.key.String()+" to end", func() error {

@@ -28,6 +28,8 @@ type recording struct {
 	keys    []recordedKey
 	guarded []guardedKey
 	divided bool // each datacentre has its own copies
+
+	fallbacks int // the limit of fallbacks; 0: none
 }
 
 type recordedKey struct {
@@ -46,7 +48,7 @@ func recordStore(ctx context.Context, program, folder string, s released.Store, 
 			return err
 		}
 	}
-	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, args...), divided: s.Datacentres != nil}
+	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, args...), divided: s.Datacentres != nil, fallbacks: s.Fallbacks}
 	defer c.nodes.Close()
 	for i, name := range s.Datacentres {
 		c.nodes[i].Args = append(c.nodes[i].Args, "--datacentre", name)
@@ -82,6 +84,9 @@ func (c *recording) fill() error {
 		return err
 	}
 	if err := c.chooseQuorum(); err != nil {
+		return err
+	}
+	if err := c.limitFallbacks(); err != nil {
 		return err
 	}
 	if err := errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded()); err != nil {
@@ -131,6 +136,16 @@ func (c *recording) chooseQuorum() error {
 		copies = "eu=2,us=1"
 	}
 	_, err := testclient.At(c.nodes[0].Addr).Want(c.ctx, http.StatusOK, http.MethodPost, "/v1/layout?replicas="+copies, nil, nil)
+	return errors.Join(err, released.AwaitStable(c.ctx, c.nodes))
+}
+
+// limitFallbacks sets the limit of fallbacks, which is then part of the layout and of the decisions.
+func (c *recording) limitFallbacks() error {
+	if c.fallbacks == 0 {
+		return nil
+	}
+	path := fmt.Sprint("/v1/layout/fallbacks?limit=", c.fallbacks)
+	_, err := testclient.At(c.nodes[0].Addr).Want(c.ctx, http.StatusOK, http.MethodPost, path, nil, nil)
 	return errors.Join(err, released.AwaitStable(c.ctx, c.nodes))
 }
 

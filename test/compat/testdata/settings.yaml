@@ -34,6 +34,7 @@ allowed-hosts:
   - db9.example
 console: false
 redis-listen: 127.0.0.1:6379
+redis-conditions: local
 transport: http
 join:
   - 127.0.0.1:7171
@@ -42,6 +43,7 @@ expect: 3
 advertise-addr: db9.example:7171
 zone: z1
 datacentre: d1
+move-from: d0
 weight: 3
 gossip-interval: 2s
 suspect-phi: 6.5

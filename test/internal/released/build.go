@@ -21,6 +21,12 @@ const SecondCommit = "d80f058eaea7103fcd974b8b9da7098d23cd2383"
 // ThirdCommit is the commit of the third release, which is the last one without rows.
 const ThirdCommit = "b90881a7c4e0e6f456752e995999fec6fe63fbeb"
 
+// FourthCommit is the commit of the fourth release, which is the last one without hidden lives and limits of fallbacks.
+const FourthCommit = "0e6f738081ba10b15929c99792c8a155e8d130c3"
+
+// HidesLives reports whether a release, named by its short commit, keeps hidden lives. These releases can also limit fallbacks.
+func HidesLives(release string) bool { return HasRows(release) && release != Short(FourthCommit) }
+
 //go:embed latest.txt
 var latest string
 

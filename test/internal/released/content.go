@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
@@ -208,10 +207,9 @@ func Delete(ctx context.Context, addr, typ string, key Name, token string) error
 	return err
 }
 
-// End makes a key of any type expire at a time.
-func End(ctx context.Context, addr string, key Name, at time.Time) error {
-	path := key.pathIn("ttl", "expires="+at.UTC().Format(time.RFC3339Nano))
-	_, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, path, nil, "")
+// End makes a key of any type expire. The query says when, with the parameter ttl or expires.
+func End(ctx context.Context, addr string, key Name, query string) error {
+	_, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, key.pathIn("ttl", query), nil, "")
 	return err
 }
 

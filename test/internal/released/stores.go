@@ -23,6 +23,8 @@ type Store struct {
 	Encrypted bool // with the keys in DiskKeyFile
 	// Datacentres has that of each node, if each has its own copies.
 	Datacentres []string
+	// Fallbacks is the limit of fallbacks, if the release has such limits. 0: there is none.
+	Fallbacks int
 }
 
 // Stores returns the clusters that are recorded for a release. Of the first release, only those are that differ in
@@ -30,10 +32,10 @@ type Store struct {
 func Stores() []Store {
 	return []Store{
 		{Name: "pebble", Engine: "pebble"},
-		{Name: "lss", Engine: "lss"},
+		{Name: "lss", Engine: "lss", Fallbacks: 1},
 		{Name: "bolt", Engine: "bolt"},
 		{Name: "badger", Engine: "badger"},
-		{Name: "pebble-encrypted", Engine: "pebble", Encrypted: true},
+		{Name: "pebble-encrypted", Engine: "pebble", Encrypted: true, Fallbacks: 1},
 		{Name: "pebble-datacentres", Engine: "pebble", Datacentres: []string{"eu", "eu", "us"}},
 	}
 }
