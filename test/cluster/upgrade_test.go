@@ -268,6 +268,36 @@ func (u *upgrade) settle() {
 // it also know values that end, contexts that reads must cover, and clients of Redis.
 const typedFormat = 6
 
+const (
+	fallbacksFormat = 15 // the format of messages since which nodes can limit fallbacks
+	fallbackLimit   = 2
+)
+
+// limitFallbacks sets a limit of fallbacks, which each later layout must keep.
+func (u *upgrade) limitFallbacks() {
+	u.t.Helper()
+	u.until("the limit of fallbacks to be accepted", func() error {
+		_, err := u.all[0].api().Want(u.t.Context(), http.StatusOK, http.MethodPost, fmt.Sprint("/v1/layout/fallbacks?limit=", fallbackLimit), nil, nil)
+		return err
+	})
+	u.awaitFallbackLimit()
+	u.awaitStable()
+}
+
+// awaitFallbackLimit waits until the layout of each node has that limit.
+func (u *upgrade) awaitFallbackLimit() {
+	u.t.Helper()
+	for _, p := range u.all {
+		u.until(p.ID+" to limit fallbacks", func() error {
+			s, err := p.status()
+			if err == nil && s.Layout.Fallbacks != fallbackLimit {
+				err = fmt.Errorf("its layout is %+v", s.Layout)
+			}
+			return err
+		})
+	}
+}
+
 // format returns the latest format of messages that a node can read (contributing/formats.md).
 func (u *upgrade) format(p *process) int {
 	u.t.Helper()
@@ -288,6 +318,9 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	old, present := both[0], both[1]
 	u := newUpgrade(t, 4, old, "--quorum", "strict")
 	format := u.format(u.all[0])
+	if format >= fallbacksFormat {
+		u.limitFallbacks()
+	}
 	if format >= guardedFormat {
 		u.startGuarded()
 	}
@@ -318,6 +351,9 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 		u.replace(1, old, false)
 		u.replace(2, old, false)
 	})
+	if format >= fallbacksFormat {
+		u.awaitFallbackLimit()
+	}
 	if u.writers != nil {
 		u.writers.stop()
 		u.writers.check()
@@ -345,6 +381,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
+
+// TestUpgradeFromFourth does the same with the fourth release, which has no hidden lives and no limit of fallbacks.
+func TestUpgradeFromFourth(t *testing.T) { upgradeAndBack(t, fourthProgram) }
 
 // TestUpgradeFromThird does the same with the third release, which has no rows.
 func TestUpgradeFromThird(t *testing.T) { upgradeAndBack(t, thirdProgram) }
