@@ -32,6 +32,7 @@ type nextCursor struct {
 	source core.Source
 	// standbys may have more differences than fit, until finish.
 	standbys []core.Source
+	interim  core.Cursor // as in core.Events
 
 	compared   bool // this step has compared the standbys
 	unfinished bool // a comparison has made progress, and has more to do
@@ -78,6 +79,24 @@ func union(lists ...[]string) []string {
 	return slices.Compact(all)
 }
 
+// resumed returns the cursor for a watcher that may have got rows after c. Any source may have sent it an older state of a row that
+// differs there, so each source must send these rows again.
+func resumed(c core.Cursor) core.Cursor {
+	var differs []string
+	for i := range c.Sources {
+		if s := &c.Sources[i]; s.IsReady() {
+			differs = union(differs, s.Differs)
+		}
+	}
+	c.Sources = slices.Clone(c.Sources)
+	for i := range c.Sources {
+		if s := &c.Sources[i]; s.IsReady() {
+			s.Differs = differs
+		}
+	}
+	return c
+}
+
 // newNextCursor applies the answer of a source to a cursor. The other owners may never get its rows, so these become
 // differences. A list has no standbys.
 func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node, surveys bool) *nextCursor {
@@ -106,7 +125,40 @@ func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Fo
 			c.standbys = append(c.standbys, s)
 		}
 	}
+	if len(sent) > 0 && c.changesStandby() && !bug.On(bug.NoInterimCursor) {
+		// The source stays where it was, so it sends all rows again.
+		c.interim = core.Cursor{Sources: c.sourcesAfter(*old), CompareAt: before.CompareAt}
+	}
 	return c
+}
+
+// changesStandby reports whether the rows of the answer make the cursor before the step wrong about a standby. If they do not, there
+// is no interim cursor, so a watcher that leaves at each cursor makes progress too.
+func (c *nextCursor) changesStandby() bool {
+	return slices.ContainsFunc(c.before.Sources, func(before core.Source) bool {
+		after := sourceIn(c.standbys, before.Node)
+		return before.Node != c.source.Node && !before.Lags && (after == nil || len(after.Differs) > len(before.Differs))
+	})
+}
+
+// sourcesAfter returns the sources of a cursor that follows one of them. A standby with too many differences lags.
+func (c *nextCursor) sourcesAfter(followed core.Source) []core.Source {
+	standbys := slices.SortedFunc(slices.Values(c.standbys), func(a, b core.Source) int { return cmp.Compare(a.Node, b.Node) })
+	for i := range standbys {
+		if s := &standbys[i]; beginsToLag(s) {
+			s.Differs = sourceIn(c.before.Sources, s.Node).Differs
+			s.Lags, s.Since = true, sourceIn(c.before.Sources, followed.Node).Arrival
+		}
+	}
+	return append([]core.Source{followed}, standbys...)
+}
+
+func beginsToLag(s *core.Source) bool { return overflows(s) && !s.Lags }
+
+// mustWithhold reports whether the watcher gets the interim cursor in a step of its own. That is so if the source sends rows that
+// differ, whose states may be older, because Go clients up to release 0.5 do not know interim cursors.
+func (c *nextCursor) mustWithhold() bool {
+	return len(c.interim.Sources) > 0 && len(c.interim.Sources[0].Differs) > 0 && !bug.On(bug.OlderStatesAtOnce)
 }
 
 // areAll reports whether each other owner is a standby with a property.
@@ -119,6 +171,7 @@ func (c *nextCursor) beginComparing(now core.Now) bool {
 	m, late := c.answer, int64(now.Wall/time.Second)-c.before.CompareAt
 	switch {
 	case len(m.Listed) > 0 || len(c.source.Differs) > 0: // the watcher does not have the rows of its source yet
+	case c.watch.OnlyCurrent && !m.Current && !bug.On(bug.UnknownStandby): // it would not learn of a new standby
 	case !c.surveys:
 		again := c.boundary(now, compareAgain)-int64(now.Wall/time.Second) <= compareDelay
 		c.compared = c.watch.Idle && m.Current && m.Root != core.TreeHash{} && (again || len(c.standbys)+1 < m.Owners)
@@ -150,19 +203,18 @@ func (c *nextCursor) keep(s core.Source) {
 	c.standbys = append(c.standbys, s)
 }
 
-// finish adds the cursor to the events. A standby with too many differences begins to lag.
+// finish adds the cursors to the events.
 func (c *nextCursor) finish(now core.Now, e *core.Events) {
-	for i := range c.standbys {
-		if s := &c.standbys[i]; overflows(s) && !s.Lags {
-			s.Differs = sourceIn(c.before.Sources, s.Node).Differs
-			s.Lags, s.Since = true, sourceIn(c.before.Sources, c.source.Node).Arrival
-			c.unfinished = true // the writes were probably on their way
-		}
+	if c.mustWithhold() {
+		e.Items, e.Cursor = nil, c.interim
+		return
 	}
-	slices.SortFunc(c.standbys, func(a, b core.Source) int { return cmp.Compare(a.Node, b.Node) })
-	e.Cursor = core.Cursor{Sources: append([]core.Source{c.source}, c.standbys...), Listed: c.answer.Listed, CompareAt: c.compareAt(now)}
-	e.Comparing = c.unfinished
-	e.Improved = countSources(e.Cursor.Sources, (*core.Source).IsReady) > countSources(c.before.Sources, (*core.Source).IsReady)
+	if countSources(c.standbys, beginsToLag) > 0 {
+		c.unfinished = true // the writes were probably on their way
+	}
+	e.Cursor = core.Cursor{Sources: c.sourcesAfter(c.source), Listed: c.answer.Listed, CompareAt: c.compareAt(now)}
+	e.Interim, e.Comparing = c.interim, c.unfinished
+	e.Improved = slices.ContainsFunc(e.Cursor.Sources, func(s core.Source) bool { return s.IsReady() && readySource(&c.before, s.Node) == nil })
 }
 
 // compareAt returns when the standbys are compared next.

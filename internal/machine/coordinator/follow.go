@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -52,6 +53,9 @@ func (t *following) begin(_ core.Now, _ *core.Out) outcome {
 		return r.readQuorumPage(t.before.Listed)
 	}
 	t.left = slices.SortedStableFunc(slices.Values(t.owners), c.sourceOrder(&t.before))
+	if r.Watch.Resumes && !bug.On(bug.ResumeTrustsCursor) {
+		t.before = resumed(t.before)
+	}
 	return then(settle)
 }
 

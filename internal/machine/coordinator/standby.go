@@ -116,10 +116,13 @@ func marksOf(m *core.Followed) marks {
 // conclude updates the standby with the marks of both owners, unless too many rows differ.
 func (c *standbyCheck) conclude(ofSource *core.Followed) {
 	s, ours, theirs := &c.standby, marksOf(ofSource), marksOf(c.theirs)
-	watcherHas := func(their core.Mark) bool {
+	sourceHas := func(their core.Mark) bool {
 		our, known := ours[their.SortKey]
-		delivered := our.Number <= c.cursor.source.Number || bug.On(bug.StandbyTrustsSource)
-		return known && delivered && our.Digest == their.Digest
+		return known && our.Digest == their.Digest
+	}
+	watcherHas := func(their core.Mark) bool {
+		delivered := ours[their.SortKey].Number <= c.cursor.source.Number || bug.On(bug.StandbyTrustsSource)
+		return delivered && sourceHas(their)
 	}
 	if s.Partial {
 		c.addPage(ofSource, ours, theirs)
@@ -129,7 +132,9 @@ func (c *standbyCheck) conclude(ofSource *core.Followed) {
 	var differs []string
 	for _, key := range s.Differs {
 		their, known := theirs[key]
-		if covered := known && (their.Number > s.Number || watcherHas(their)); !covered {
+		// The standby sends a changed row anyway. Unless the source has the same state, that may be older than the watcher's.
+		sendsNoOlder := their.Number > s.Number && (sourceHas(their) || bug.On(bug.ChangeMeansNewer))
+		if covered := known && (sendsNoOlder || watcherHas(their)); !covered {
 			differs = append(differs, key)
 		}
 	}

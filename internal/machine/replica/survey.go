@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -65,9 +66,10 @@ func (r *Replica) survey(now core.Now, p ring.Partition, m *core.Follow, answer 
 
 // watchedDigest returns the digest for the mark of a row. It covers what gives a row a new number: its versions, and their
 // expiry. This node has reported each expiry before nextEnd. A counter, set or map need not show whether a later one was
-// reported, so until then its digest equals that of no other node.
+// reported, so until then its digest equals that of no other node. Deletes count too, because an owner that lacks one may still get
+// the deleted value.
 func watchedDigest(set version.Siblings, self id.Node, nextEnd, now int64) uint64 {
-	if len(set.Live()) == 0 {
+	if len(set.Versions) == 0 || len(set.Live()) == 0 && bug.On(bug.DeletesLookAlike) {
 		return 0
 	}
 	var b []byte

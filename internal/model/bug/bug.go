@@ -526,6 +526,18 @@ const (
 	ListFromOneOwner Bug = "list-from-one-owner"
 	// PrefixLogOverflows: the log of a prefix counts as complete after it has dropped a change.
 	PrefixLogOverflows Bug = "prefix-log-overflows"
+	// NoInterimCursor: a watcher gets rows before a cursor that names them.
+	NoInterimCursor Bug = "no-interim-cursor"
+	// OlderStatesAtOnce: a standby that takes over sends the rows that differ in the same step as the cursor that names them.
+	OlderStatesAtOnce Bug = "older-states-at-once"
+	// ResumeTrustsCursor: a watcher that keeps only current cursors counts as having got nothing after its latest one.
+	ResumeTrustsCursor Bug = "resume-trusts-cursor"
+	// UnknownStandby: such a watcher gets a standby that its latest cursor does not have.
+	UnknownStandby Bug = "unknown-standby"
+	// ChangeMeansNewer: a row that has changed at a standby is no difference, although its state may be older than the watcher's.
+	ChangeMeansNewer Bug = "change-means-newer"
+	// DeletesLookAlike: a comparison takes a deleted row and a missing one for the same.
+	DeletesLookAlike Bug = "deletes-look-alike"
 	// CompareWithoutEnds: an owner counts as equal to a source although it has dropped more data.
 	CompareWithoutEnds Bug = "compare-without-ends"
 	// MissingOutlivesIngest: a replica remembers a key as missing although it has ingested its record.

@@ -24,7 +24,8 @@ type Source struct {
 	Arrival
 	// Reached, unless it is 0, is a higher number of the same run. The cursor relies on changes up to it.
 	Reached uint64
-	// Differs has the sort keys of rows that the watcher may have in another state, in order. It is immutable.
+	// Differs has the sort keys of rows that the watcher may have in another state, in order. It has each row of which the owner
+	// may have an older state than the watcher. It is immutable.
 	Differs []string
 	// Lags says that each row may differ, too, that the followed owner has changed after Since.
 	Lags  bool
@@ -57,6 +58,10 @@ type Watch struct {
 	Cursor     Cursor
 	// Idle says that nothing has changed for WatchInterval. Then other owners are compared with the source.
 	Idle bool
+	// OnlyCurrent says that the watcher keeps only the cursors of steps that are current.
+	OnlyCurrent bool
+	// Resumes says that such a watcher has connected again. It may have got rows after Cursor, from any of its sources.
+	Resumes bool
 }
 
 // PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty. Before FormatRounds, all
@@ -74,6 +79,9 @@ type Events struct {
 	Owners  int    // how many owners the source reaches, with itself
 	CutOff  bool   // these are no majority, so the source may miss acknowledged writes
 	Cursor  Cursor
+	// Interim is the cursor of a watcher that has taken any number of Items. It has no sources if the cursor before the step
+	// serves for that, or after Reset.
+	Interim Cursor
 
 	Comparing bool // the next step goes on with a comparison, so it should not wait for a notice
 	Improved  bool // the cursor continues at one more owner, so the client should get it at once
@@ -93,7 +101,7 @@ const (
 // Mark stands for the state of a row at one owner.
 type Mark struct {
 	SortKey string
-	Digest  uint64 // equal for states that are the same to a watcher; 0: the row does not exist
+	Digest  uint64 // equal for the same versions; 0: the owner has no record
 	Number  uint64 // of its latest change, or 0
 }
 

@@ -116,6 +116,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.CollectionsEarlierRow, bug.CollectionsWithoutIndex, bug.CollectionsEarly,
 		bug.RangeWithoutHints, bug.CarryWithoutIndex, bug.DiscardKeepsIndex, bug.WatchBelowFloor, bug.WatchAnyRun, bug.WatchAfterLoss,
 		bug.StandbySkipsChange, bug.StandbyTrustsSource, bug.StandbyNotReady, bug.StandbyGoesBack, bug.ListFromOneOwner, bug.PrefixLogOverflows,
+		bug.NoInterimCursor, bug.OlderStatesAtOnce, bug.ResumeTrustsCursor, bug.UnknownStandby, bug.ChangeMeansNewer, bug.DeletesLookAlike,
 		bug.KeepOtherSources, bug.CompareWithoutEnds, bug.LargeRowAsKey,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,

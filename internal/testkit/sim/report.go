@@ -318,7 +318,8 @@ func (s *Stats) String() string {
 		line("rows", "%d ranges, %d short, %d with fallbacks; watchers: %d events, %d notices, %d resets, %d moves, %d restarts of a source, %d times compared",
 			r.Ranges, r.ShortRanges, r.SloppyRanges, r.Events, r.Notices, r.Resets, r.Moves, r.Restarted, r.Checked)
 		line("collections", "%d lists; %d rows deleted after a range", r.CollectionLists, r.DeletedRows)
-		line("watches", "%d strict lists; %d forced moves to a standby with differences, %d standbys made to lag", r.Lists, r.Resent, r.Lagging)
+		line("watches", "%d strict lists; %d forced moves to a standby with differences, %d standbys made to lag, %d breaks within rows",
+			r.Lists, r.Resent, r.Lagging, r.Broken)
 	}
 	line("lost disks", "%v", &s.LostDisks)
 	line("excuses", "%v", &s.Excuses)

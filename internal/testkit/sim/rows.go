@@ -32,6 +32,7 @@ type RowStats struct {
 	Notices   uint64 // that have woken a watcher
 	Resets    uint64 // of watchers that had a cursor
 	Moves     uint64 // to another source, without a reset
+	Broken    uint64 // connections that have failed within the rows of a step
 	Resent    uint64 // moves to a standby with differences
 	Lagging   uint64 // standbys that were made to lag
 	Lists     uint64 // first pages of strict watches, which count as ranges

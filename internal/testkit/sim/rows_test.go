@@ -14,6 +14,7 @@ func TestRows(t *testing.T) {
 		"lists of collections": s.CollectionLists, "deletes of ranges": s.DeletedRows,
 		"short ranges": s.ShortRanges, "ranges with fallbacks": s.SloppyRanges, "events": s.Events, "notices": s.Notices,
 		"resets": s.Resets, "moves to another source": s.Moves, "restarts of a source": s.Restarted, "comparisons": s.Checked,
+		"connections that break within rows": s.Broken,
 	} {
 		if n == 0 && long.On {
 			t.Errorf("the runs had no %s", what)

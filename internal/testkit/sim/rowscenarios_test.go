@@ -36,6 +36,14 @@ func rowScenarios() []coretest.Scenario {
 		{Name: "watch-standby-old-disk", Bug: bug.StandbyGoesBack, Run: watchStandbyOldDisk},
 		{Name: "watch-strict-list", Bug: bug.ListFromOneOwner, Run: watchStrictList},
 		{Name: "watch-busy-prefix", Bug: bug.PrefixLogOverflows, Run: watchBusyPrefix},
+		{Name: "watch-breaks-after-older-state", Bug: bug.NoInterimCursor, Run: watchBreaksAfterOlderState},
+		{Name: "watch-breaks-at-lost-source", Bug: bug.NoInterimCursor, Run: watchBreaksAtLostSource},
+		{Name: "watch-breaks-old-client", Bug: bug.OlderStatesAtOnce, Run: watchBreaksOldClient},
+		{Name: "watch-breaks-without-progress", Bug: bug.ResumeTrustsCursor, Run: watchBreaksWithoutProgress},
+		{Name: "watch-breaks-after-older-change", Bug: bug.ChangeMeansNewer, Run: watchBreaksAfterOlderChange},
+		{Name: "watch-breaks-after-late-put", Bug: bug.DeletesLookAlike, Run: watchBreaksAfterLatePut},
+		{Name: "watch-breaks-at-new-standby", Bug: bug.UnknownStandby, Run: watchBreaksAtNewStandby},
+		{Name: "watch-breaks-at-each-cursor", Run: watchBreaksAtEachCursor},
 		{Name: "watch-standby-catches-up", Run: watchStandbyCatchesUp},
 		{Name: "watch-standby-in-pages", Run: watchStandbyInPages},
 		{Name: "watch-crowd", Run: watchCrowd},
@@ -127,7 +135,16 @@ func differ(who string, got []string, want string) string {
 // step lets the watcher ask a node once, and reports whether it is current.
 func (s *rowStage) step(node int) bool {
 	s.t.Helper()
+	e := s.takeRows(node)
+	s.watch.Cursor = e.Cursor
+	return e.Current && !e.Comparing
+}
+
+// takeRows lets the watcher ask a node once, and take the rows of the answer but no cursor.
+func (s *rowStage) takeRows(node int) *core.Events {
+	s.t.Helper()
 	e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch), Options: core.Options{Quorum: s.quorum}}).Events
+	s.watch.Resumes = false
 	if e.Reset {
 		s.has, s.resets = map[string]bool{}, s.resets+1
 	}
@@ -137,8 +154,7 @@ func (s *rowStage) step(node int) bool {
 			delete(s.has, row)
 		}
 	}
-	s.watch.Cursor = e.Cursor
-	return e.Current && !e.Comparing
+	return e
 }
 
 // catchUp lets the watcher ask a node until it is current, and says how its rows differ from some.

@@ -15,16 +15,24 @@ const (
 	watchers = 3
 	// watchTimeout is the timeout of one step. It leaves the time to give up two sources.
 	watchTimeout = 10 * time.Second
+	// breakOneIn says after how many steps with rows, on average, a connection breaks within the rows.
+	breakOneIn = 8
 )
 
-// watcher watches a collection as the servers do for their clients. It moves from node to node, loses answers, and is sometimes
-// away for so long that deletes are forgotten. Each time that it is current, it must have the rows of its source.
+// watcher watches a collection as the servers do for their clients. It moves from node to node, loses its connection after any
+// event, and is sometimes away for so long that deletes are forgotten. Each time that it is current, it must have the rows of its source.
 type watcher struct {
 	w     *world
 	rng   *rand.Rand
 	watch core.Watch
 	keys  []*keyHistory      // that it watches
 	has   []version.Siblings // by index of the key
+
+	// kept is the latest cursor that the client has got. With OnlyCurrent, its node is further.
+	kept core.Cursor
+	// unrecorded says, by index of the key, which rows a client with OnlyCurrent has got after kept. ahead says which of them it
+	// had when a connection broke. No cursor knows of these, so it may have a newer state than its source.
+	unrecorded, ahead []bool
 
 	node    *process // that it asks; nil: any
 	turn    int      // grows with each step, so that earlier timers and answers do nothing
@@ -48,6 +56,8 @@ func (w *workload) startWatchers() {
 		if t.watch.Collection = w.plan.collection(i % 2); i == watchers-1 {
 			t.watch.Prefix = []byte("k0")
 		}
+		t.watch.OnlyCurrent = t.rng.IntN(3) == 0
+		t.unrecorded, t.ahead = make([]bool, len(t.has)), make([]bool, len(t.has))
 		t.keys = w.rowsOf(core.RowRange{Collection: t.watch.Collection}.WithPrefix(t.watch.Prefix))
 		w.watchers = append(w.watchers, t)
 		t.after(w.plan.Warmup+time.Second, false)
@@ -70,6 +80,7 @@ func (t *watcher) after(d time.Duration, idle bool) {
 func (t *watcher) step(idle bool) {
 	w := t.w
 	if t.node == nil || t.rng.IntN(50) == 0 {
+		t.disconnect()
 		t.node = w.load.chooseNode(&client{rng: t.rng})
 	}
 	p := t.node
@@ -93,6 +104,14 @@ func (t *watcher) step(idle bool) {
 	if t.rng.IntN(10) == 0 {
 		lease := &core.Request{Op: core.OpLease, Key: pick(t.rng, w.history.keys...).stored(), To: watchStep{t, -1}}
 		w.input(p, w.shardOf(p, lease.Position()), lease)
+	}
+}
+
+// disconnect lets the watcher resume with the latest cursor that it has got.
+func (t *watcher) disconnect() {
+	t.node, t.watch.Cursor, t.watch.Resumes = nil, t.kept, t.watch.OnlyCurrent
+	for i, unrecorded := range t.unrecorded {
+		t.ahead[i] = t.ahead[i] || unrecorded
 	}
 }
 
@@ -132,8 +151,14 @@ func (t watchStep) Take(r *core.Reply) core.Flusher {
 	case e == nil, !w.healing && t.rng.IntN(100) == 0: // the connection fails
 		t.node = nil
 		t.after(drawTime(t.rng, 2*time.Second), false)
+	case !w.healing && len(e.Items) > 0 && t.rng.IntN(breakOneIn) == 0: // it fails before the cursor that follows the rows
+		w.report.Stats.Rows.Broken++
+		t.applyRows(e, t.rng.IntN(len(e.Items)+1))
+		t.node = nil
+		t.after(drawTime(t.rng, 2*time.Second), false)
 	default:
-		t.apply(e)
+		t.applyRows(e, len(e.Items))
+		t.applyCursor(e)
 		t.planNext(e)
 	}
 	return nil
@@ -151,20 +176,28 @@ func (t *watcher) planNext(e *core.Events) {
 	}
 }
 
-// apply applies events to the rows of the watcher.
-func (t *watcher) apply(e *core.Events) {
+// applyRows applies the events up to the first n rows.
+func (t *watcher) applyRows(e *core.Events, n int) {
 	w, s, source := t.w, &t.w.report.Stats.Rows, e.Cursor.Sources[0]
 	switch old := t.watch.Cursor.Sources; {
 	case len(old) == 0:
 	case e.Reset:
 		s.Resets++
-		clear(t.has)
 	case old[0].Node != source.Node:
 		s.Moves++
 	case old[0].Run != source.Run:
 		s.Restarted++
 	}
-	for _, it := range e.Items {
+	if e.Reset {
+		t.kept = core.Cursor{}
+		clear(t.has)
+		clear(t.unrecorded)
+		clear(t.ahead)
+	}
+	if len(e.Interim.Sources) > 0 && !t.watch.OnlyCurrent {
+		t.kept = e.Interim
+	}
+	for _, it := range e.Items[:n] {
 		k := w.history.byKey[it.Key.String()]
 		if !slices.Contains(t.keys, k) {
 			w.fail("watch", "a watcher gets %s, which it does not watch", it.Key.Describe())
@@ -176,13 +209,22 @@ func (t *watcher) apply(e *core.Events) {
 		} else {
 			it.Set = it.Set.Resolved()
 		}
+		t.unrecorded[k.index], t.ahead[k.index] = t.watch.OnlyCurrent, false
 		if t.has[k.index] = it.Set; !e.Listing {
 			s.Events++
 		}
 	}
-	w.trace.printf(w.now, "  a watcher of %s gets %d rows from %v; reset %v, current %v", t.watch.Collection.Name(), len(e.Items), e.Cursor.Sources, e.Reset, e.Current)
-	t.watch.Cursor = e.Cursor
-	if p := w.nodes[peerIndex(source.Node)]; e.Current && p.up && stampOf(p) == t.before[p.index] {
+	w.trace.printf(w.now, "  a watcher of %s gets %d of %d rows from %v; reset %v, current %v", t.watch.Collection.Name(), n, len(e.Items), e.Cursor.Sources, e.Reset, e.Current)
+}
+
+// applyCursor takes the cursor that follows the rows.
+func (t *watcher) applyCursor(e *core.Events) {
+	t.watch.Cursor, t.watch.Resumes = e.Cursor, false
+	if e.Current || !t.watch.OnlyCurrent {
+		t.kept = e.Cursor
+		clear(t.unrecorded)
+	}
+	if p := t.w.nodes[peerIndex(e.Cursor.Sources[0].Node)]; e.Current && p.up && stampOf(p) == t.before[p.index] {
 		t.compare(p)
 	}
 }
@@ -193,6 +235,9 @@ func (t *watcher) compare(source *process) {
 	t.checked = true
 	w.report.Stats.Rows.Checked++
 	for _, k := range t.keys {
+		if t.ahead[k.index] && isAhead(t.has[k.index], source.latest[k.index]) {
+			continue
+		}
 		has, stored := t.has[k.index].Live(), source.latest[k.index].Resolved().Live()
 		lacks := func(list []version.Version, v version.Version) bool {
 			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
@@ -208,6 +253,11 @@ func (t *watcher) compare(source *process) {
 			w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
 		}
 	}
+}
+
+// isAhead reports whether a watcher's state of a row has seen all versions of its source. The source reports the row when it gets that state.
+func isAhead(has, stored version.Siblings) bool {
+	return !slices.ContainsFunc(stored.Versions, func(v version.Version) bool { return !has.Clock.Covers(v.Dot) })
 }
 
 // wakeWatchers gives notices to the watchers at a node.
