@@ -74,7 +74,10 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 		out.Rows, out.Next = int(result.Counted.Rows), string(result.Counted.Cursor)
 	case *dynamov1.Reply_Watch:
 		m := result.Watch
-		out.Watch = contract.WatchState{Reset: m.Anew, Listed: m.Listed, Progress: m.Progress, Current: m.Current, Owners: int(m.Owners), CutOff: m.CutOff}
+		out.Watch = contract.WatchState{
+			Reset: m.Anew, Listed: m.Listed, Progress: m.Progress, Current: m.Current, Owners: int(m.Owners), CutOff: m.CutOff,
+			Interim: string(m.InterimCursor),
+		}
 		out.Next = string(m.Cursor)
 		out.Entries, err = entriesOfRows(m.Rows)
 	}

@@ -35,7 +35,8 @@ type Collection struct{ collectionBox }
 type rowSource interface {
 	Expiry(key string, options ...Option) *Expiry
 	// NextEvents returns the events after a cursor, and the cursor after them. With wait it waits a few seconds for a change.
-	NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []Option) (events []Event, next string, err error)
+	// Unless interim is empty, it is the cursor of the first event, an EventProgress that precedes the rows.
+	NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []Option) (events []Event, interim, next string, err error)
 }
 
 // rowValues is the same node or client, or a session of it.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"math/rand/v2"
@@ -23,7 +24,7 @@ const (
 	EventDeleted EventKind = "deleted"
 	// EventListed: the list that began with EventReset is complete. It needs [WithProgress].
 	EventListed EventKind = "listed"
-	// EventProgress: the cursor has advanced, and further changes follow. It needs [WithProgress].
+	// EventProgress: the cursor has changed, and further changes follow. It needs [WithProgress].
 	EventProgress EventKind = "progress"
 	// EventCurrent: you have all that the followed owner has. It is repeated every 5 seconds.
 	EventCurrent EventKind = "current"
@@ -55,8 +56,8 @@ func WithProgress() Option { return func(o *options) { o.Progress = true } }
 // With [Strict], or if that is the nodes' setting, the list after a reset has what a strict [Collection.Range] has.
 //
 // [WithCursor] continues an earlier watch with the same prefix. Watch clears the cursor before [EventReset], and advances it
-// from the end of the list on. It never covers an event that you have not handled. Store it together with your rows at
-// [EventCurrent] and at the events of [WithProgress].
+// from the end of the list on. It never covers an event that you have not handled, so you may leave the loop after any event,
+// and continue with the cursor as it is then. Store it together with your rows at [EventCurrent] and at the events of [WithProgress].
 //
 //	for e, err := range inbox.Watch(ctx, "") {
 //		if err != nil {
@@ -76,7 +77,7 @@ func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option
 	return func(yield func(Event, error) bool) {
 		w := watcher{saved: cursorOf(options), progress: applied(options).Progress, yield: yield}
 		for cursor, wait := *w.saved, false; ; {
-			events, next, err := c.source().NextEvents(ctx, prefix, cursor, wait, options)
+			events, interim, next, err := c.source().NextEvents(ctx, prefix, cursor, wait, options)
 			switch wait = false; {
 			case ctx.Err() != nil:
 				return
@@ -90,9 +91,10 @@ func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option
 			}
 			for _, e := range events {
 				wait = e.Kind == EventCurrent
-				if !w.deliver(e, cursor) {
+				if !w.deliver(e, cmp.Or(interim, cursor)) {
 					return
 				}
+				interim = ""
 			}
 		}
 	}
@@ -106,7 +108,7 @@ type watcher struct {
 	yield    func(Event, error) bool
 }
 
-// deliver yields an event of the batch that ends at a cursor, and reports whether the program wants more.
+// deliver yields an event, with the cursor that it has if its kind has one, and reports whether the program wants more.
 func (w *watcher) deliver(e Event, cursor string) bool {
 	switch e.Kind {
 	case EventReset:

@@ -49,9 +49,9 @@ func (s *Store) CountPage(ctx context.Context, of store.Range, cursor string, op
 }
 
 // NextEvents returns the events of a watch after a cursor.
-func (s *Store) NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []store.Option) ([]store.Event, string, error) {
+func (s *Store) NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []store.Option) (events []store.Event, interim, next string, err error) {
 	r, err := s.page(ctx, core.OpWatch, prefix, request.Page{At: cursor, Await: wait}, options)
-	return eventsOf(r.Watch, r.Entries), r.Next, err
+	return eventsOf(r.Watch, r.Entries), r.Watch.Interim, r.Next, err
 }
 
 // page reads one page of a list, range or watch.

@@ -52,20 +52,21 @@ func NewEntry(key []byte, typ types.Type, fields []types.Field, expires int64) s
 // eventsOf returns the events of a batch of a watch. A row without a type was deleted.
 func eventsOf(s contract.WatchState, rows []store.Entry) []store.Event {
 	events := make([]store.Event, 0, len(rows)+3)
+	add := func(kind store.EventKind, applies bool) {
+		if applies {
+			events = append(events, store.Event{Kind: kind, Owners: s.Owners, CutOff: s.CutOff})
+		}
+	}
 	if s.Reset {
 		events = append(events, store.Event{Kind: store.EventReset})
 	}
+	add(store.EventProgress, s.Interim != "")
 	for _, row := range rows {
 		e := store.Event{Kind: store.EventRow, Row: row}
 		if row.Type == store.KeyType(types.None.String()) {
 			e = store.Event{Kind: store.EventDeleted, Row: store.Entry{Key: row.Key}}
 		}
 		events = append(events, e)
-	}
-	add := func(kind store.EventKind, applies bool) {
-		if applies {
-			events = append(events, store.Event{Kind: kind, Owners: s.Owners, CutOff: s.CutOff})
-		}
 	}
 	add(store.EventListed, s.Listed)
 	add(store.EventProgress, s.Progress)

@@ -1255,7 +1255,10 @@ type WatchReply struct {
 	Listed   bool `protobuf:"varint,6,opt,name=listed,proto3" json:"listed,omitempty"`
 	Progress bool `protobuf:"varint,7,opt,name=progress,proto3" json:"progress,omitempty"`
 	// Cut_off says that the followed owner reaches no majority of the owners. Another node may have newer rows.
-	CutOff        bool `protobuf:"varint,8,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
+	CutOff bool `protobuf:"varint,8,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
+	// Interim_cursor, if it is set, continues after any part of the rows. A watcher that may stop between two rows must replace its
+	// cursor with this one before the first row. Releases up to 0.5 do not set it.
+	InterimCursor []byte `protobuf:"bytes,9,opt,name=interim_cursor,json=interimCursor,proto3" json:"interim_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1344,6 +1347,13 @@ func (x *WatchReply) GetCutOff() bool {
 		return x.CutOff
 	}
 	return false
+}
+
+func (x *WatchReply) GetInterimCursor() []byte {
+	if x != nil {
+		return x.InterimCursor
+	}
+	return nil
 }
 
 // Wait delays the reply to a read while the key is unchanged. When the time is over, the reply has what the key has.
@@ -4682,7 +4692,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x12\n" +
 	"\x04wait\x18\x04 \x01(\bR\x04wait\x12\f\n" +
 	"\x01r\x18\x05 \x01(\rR\x01r\x12-\n" +
-	"\x06quorum\x18\x06 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\xdb\x01\n" +
+	"\x06quorum\x18\x06 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\x82\x02\n" +
 	"\n" +
 	"WatchReply\x12\x12\n" +
 	"\x04anew\x18\x01 \x01(\bR\x04anew\x12\"\n" +
@@ -4692,7 +4702,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06cursor\x18\x05 \x01(\fR\x06cursor\x12\x16\n" +
 	"\x06listed\x18\x06 \x01(\bR\x06listed\x12\x1a\n" +
 	"\bprogress\x18\a \x01(\bR\bprogress\x12\x17\n" +
-	"\acut_off\x18\b \x01(\bR\x06cutOff\",\n" +
+	"\acut_off\x18\b \x01(\bR\x06cutOff\x12%\n" +
+	"\x0einterim_cursor\x18\t \x01(\fR\rinterimCursor\",\n" +
 	"\x04Wait\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x04R\x04time\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\x06R\x03tag\"\xd5\x01\n" +

@@ -746,6 +746,13 @@ func (m *WatchReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.InterimCursor) > 0 {
+		i -= len(m.InterimCursor)
+		copy(dAtA[i:], m.InterimCursor)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.InterimCursor)))
+		i--
+		dAtA[i] = 0x4a
+	}
 	if m.CutOff {
 		i--
 		if m.CutOff {
@@ -4227,6 +4234,10 @@ func (m *WatchReply) SizeVT() (n int) {
 	if m.CutOff {
 		n += 2
 	}
+	l = len(m.InterimCursor)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -7569,6 +7580,40 @@ func (m *WatchReply) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CutOff = bool(v != 0)
+		case 9:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field InterimCursor", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.InterimCursor = append(m.InterimCursor[:0], dAtA[iNdEx:postIndex]...)
+			if m.InterimCursor == nil {
+				m.InterimCursor = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -8,4 +8,7 @@ type WatchState struct {
 	Current  bool // the followed owner has no further changes
 	Owners   int  // how many owners that one reaches, with itself
 	CutOff   bool // these are no majority, so another node may have newer rows
+	// Interim, unless it is empty, is the cursor for a watcher that stops within the rows of the batch. It replaces the previous
+	// cursor before the first row.
+	Interim string
 }

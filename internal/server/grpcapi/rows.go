@@ -127,7 +127,8 @@ func watchQueryOf(m *dynamov1.WatchRequest) (rules.WatchQuery, error) {
 // watchReplyOf returns a batch without its rows. See protoRows.
 func watchReplyOf(b *rules.Batch) *dynamov1.WatchReply {
 	return &dynamov1.WatchReply{
-		Anew: b.Reset, Listed: b.Listed, Progress: b.Progress, Current: b.Current, Owners: uint32(b.Owners), CutOff: b.CutOff, Cursor: []byte(b.Cursor),
+		Anew: b.Reset, Listed: b.Listed, Progress: b.Progress, Current: b.Current, Owners: uint32(b.Owners), CutOff: b.CutOff,
+		Cursor: []byte(b.Cursor), InterimCursor: []byte(b.Interim),
 	}
 }
 

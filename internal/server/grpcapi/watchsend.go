@@ -44,7 +44,7 @@ func (s *Service) sendBatch(stream grpc.ServerStream, b *rules.Batch, rows []byt
 		return err
 	}
 	// gRPC queues one message of any size, and lets only the next one wait. This one tells the client nothing new.
-	m.Anew = false
+	m.Anew, m.InterimCursor = false, nil
 	return stream.SendMsg(m)
 }
 

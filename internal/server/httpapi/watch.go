@@ -79,7 +79,7 @@ func (t *watchStream) parse(r *http.Request) (rules.WatchQuery, error) {
 		}
 		return err
 	})
-	q.R, q.Quorum = p.options.R, p.options.Quorum
+	q.R, q.Quorum, q.OnlyCurrent = p.options.R, p.options.Quorum, !t.progress
 	return q, err
 }
 
@@ -108,6 +108,9 @@ func (t *watchStream) send(b *rules.Batch, result core.Result) bool {
 	var before, after []byte
 	if b.Reset {
 		before = t.format.line(watchJSON{Reset: true})
+	}
+	if t.progress && b.Interim != "" { // a list has none
+		before = t.format.line(watchJSON{Progress: true, Cursor: b.Interim, Owners: b.Owners, CutOff: b.CutOff})
 	}
 	state := watchJSON{Listed: b.Listed, Progress: b.Progress, Cursor: b.Cursor, Owners: b.Owners, CutOff: b.CutOff}
 	if t.progress && (b.Listed || b.Progress) {

@@ -59,6 +59,10 @@ type WatchQuery struct {
 	// R and Quorum apply to lists. With a sloppy quorum, these come from one replica.
 	R      int
 	Quorum core.Quorum
+	// OnlyCurrent says that the client of a stream gets only the cursors of batches that are current.
+	OnlyCurrent bool
+
+	resumes bool // as in core.Watch
 }
 
 // Batch has the next states of rows. Several watchers may get the same one, so it must not be changed.
@@ -84,13 +88,13 @@ func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
 	w.Collection, err = l.CollectionOf(q.Collection)
 	err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0), l.Check(q.request(w)))
 	if err != nil || q.Cursor == "" {
-		return core.Watch{Collection: w.Collection, Prefix: q.Prefix}, err
+		return core.Watch{Collection: w.Collection, Prefix: q.Prefix, OnlyCurrent: q.OnlyCurrent}, err
 	}
 	body, ok := contract.DecodeCursor(q.Cursor, q.cursorScope())
 	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil || !isWithin(w.Cursor, string(q.Prefix)) {
 		return w, Invalidf("the cursor is damaged, or belongs to another collection or prefix; use it as it was returned")
 	}
-	w.Prefix = q.Prefix
+	w.Prefix, w.OnlyCurrent, w.Resumes = q.Prefix, q.OnlyCurrent, q.resumes
 	return w, nil
 }
 
@@ -115,7 +119,7 @@ func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch,
 		return o.batch, o.result, nil
 	}
 	select {
-	case shared := <-w.reads.DoChan(fmt.Sprintln(q.Cursor, q.Wait, q.R, q.Quorum, scope), func() (any, error) {
+	case shared := <-w.reads.DoChan(fmt.Sprintln(q.Cursor, q.Wait, q.R, q.Quorum, q.OnlyCurrent, q.resumes, scope), func() (any, error) {
 		return w.read(context.WithoutCancel(ctx), watch, &q), nil
 	}):
 		o = shared.Val.(outcome)
@@ -184,6 +188,9 @@ func batchOf(e *core.Events, scope string) *Batch {
 		Reset: e.Reset, Listed: e.Listing && len(e.Cursor.Listed) == 0, Progress: !e.Listing && !e.Current, Current: e.Current,
 		Owners: e.Owners, CutOff: e.CutOff,
 	}
+	if len(e.Interim.Sources) > 0 {
+		state.Interim = contract.EncodeCursor(encodeWatchCursor(e.Interim), scope)
+	}
 	b := &Batch{WatchState: state, Cursor: contract.EncodeCursor(encodeWatchCursor(e.Cursor), scope)}
 	now := time.Now().UnixNano()
 	for _, it := range e.Items {
@@ -197,6 +204,7 @@ func batchOf(e *core.Events, scope string) *Batch {
 // Stream calls send with each batch of a watch, and with nil for each later read that fails. It returns when send returns false or
 // ctx ends, and returns why if the first read fails or the node stops.
 func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, core.Result) bool) (core.Result, error) {
+	q.resumes = q.OnlyCurrent
 	for begun := false; ; begun = true {
 		b, r, err := w.Next(ctx, l, q)
 		switch {
@@ -205,7 +213,7 @@ func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*
 		case ctx.Err() != nil || !send(b, r):
 			return core.Result{Code: core.CodeOK}, nil //nolint:nilerr // the client has left
 		case b != nil:
-			q.Cursor, q.Wait = b.Cursor, b.Current
+			q.Cursor, q.Wait, q.resumes = b.Cursor, b.Current, false
 		default:
 			q.Wait = false
 			w.pause(ctx, nil, watchPause/2+rand.N(watchPause))

@@ -76,7 +76,7 @@ should read --json.`,
 
 // run watches until it is interrupted, which is no error.
 func (w *watcher) run(collection string) error {
-	w.query.Set("progress", "true")
+	w.askForProgress()
 	for ctx := w.cmd.Context(); ; {
 		var failed error // of the output
 		leaves, stayUntil := false, time.Now().Add(min(time.Duration(w.moves)*stayStep, maxStay))
@@ -95,7 +95,7 @@ func (w *watcher) run(collection string) error {
 		case !w.begun || cli.CodeOf(err) == cli.ExitUsage:
 			return w.blameRelease(r, a, err)
 		}
-		w.query.Set("progress", "true")
+		w.askForProgress()
 		w.Demote()
 		if leaves {
 			w.moves++
@@ -106,6 +106,14 @@ func (w *watcher) run(collection string) error {
 		case <-ctx.Done():
 		case <-time.After(reconnectPause):
 		}
+	}
+}
+
+// askForProgress asks for the lines listed and progress, unless a script would not get them. The node must know which cursors the
+// script has.
+func (w *watcher) askForProgress() {
+	if w.progress || !w.JSON {
+		w.query.Set("progress", "true")
 	}
 }
 
@@ -131,7 +139,7 @@ func (w *watcher) take(text []byte) error {
 		return cli.Write(w.cmd, line.line()+"\n")
 	}
 	w.begun = true
-	if unwanted := (line.Listed || line.Progress) && !w.progress; unwanted || !w.JSON {
+	if !w.JSON {
 		return nil
 	}
 	return cli.Write(w.cmd, text)

@@ -27,3 +27,19 @@ func TestWatchConnectsAgain(t *testing.T) {
 		t.Errorf("the watch ends with %s", errs)
 	}
 }
+
+// The node must know if a script gets only the cursors of the lines current.
+func TestWatchAsksOnlyForCursorsThatItKeeps(t *testing.T) {
+	for command, want := range map[string]string{
+		"watch inbox": "<progress=true>", "watch inbox --json --progress": "<progress=true>", "watch inbox --json": "<>",
+	} {
+		var query atomic.Value
+		failureOf(t, command, func(w http.ResponseWriter, r *http.Request) {
+			query.Store("<" + r.URL.RawQuery + ">")
+			refusing(http.StatusForbidden, "forbidden", "no", "")(w, r)
+		})
+		if got := query.Load(); got != want {
+			t.Errorf("%s has the query %v; want %s", command, got, want)
+		}
+	}
+}
