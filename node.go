@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -184,6 +185,7 @@ func (n *Node) Status() Status {
 	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
 	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
 	out.NotJoined = cmp.Or(out.NotJoined, n.service.SeedFault())
+	out.SetAside = slices.Clone(n.service.SetAside())
 	for _, c := range n.service.ClientCertificates() {
 		out.ClientCertificates = append(out.ClientCertificates, ClientCertificate(c))
 	}

@@ -28,6 +28,13 @@ type Status struct {
 	// NotJoined names an address of Config.Seeds that is in another cluster or has other TLS settings, and says why this
 	// node does not join that cluster and what to do. It is empty if there is no such address.
 	NotJoined string
+	// SetAside has the folders with data that this node has set aside, because its disk was an old copy or was removed from
+	// the cluster. They may have the only copy of some writes.
+	SetAside []string
+	// Unverified means that this node's disk may be an old copy, so that the node takes no part in the removal of deleted keys.
+	// Untrusted has the members with which it exchanges no data, because its disk or theirs may be an old copy.
+	Unverified bool
+	Untrusted  []string
 	// UnderReplicated means that the cluster has fewer than N nodes to store a key.
 	UnderReplicated bool
 	// Reachable is the number of other members that have answered this node recently.
@@ -245,6 +252,7 @@ func statusOf(st core.ClusterStatus) Status {
 			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
+		Unverified: s.Unverified, Untrusted: s.Untrusted,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
 		Replication: replicationOf(s.Replication), Drain: drainOf(s.Drain),
 		Hints: Hints{

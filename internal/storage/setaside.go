@@ -1,8 +1,12 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -44,19 +48,52 @@ func SetAside(o Options, drivers ...Driver) (folder string, err error) {
 	return folder, nil
 }
 
-// OpenAside opens data that SetAside renamed. folder is the result of SetAside.
-func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
-	o = o.WithDefaults()
-	driver, err := o.validate(drivers)
+// ListAside returns the folders with data that SetAside has renamed, sorted. It does not lock the directory.
+func ListAside(o Options, drivers ...Driver) (folders []string, err error) {
+	d, err := o.directory(drivers)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.readKeys(); err != nil {
-		return nil, err
+	names, err := d.fs.List(d.path)
+	for _, name := range names {
+		if _, engine, ok := parseAsideFolder(name); ok && isEngine(engine, drivers) {
+			folders = append(folders, d.join(name))
+		}
 	}
+	slices.Sort(folders)
+	return folders, err
+}
+
+// parseAsideFolder is the inverse of asideFolder.
+func parseAsideFolder(name string) (instance uint64, engine string, ok bool) {
+	rest, isAside := strings.CutPrefix(name, asidePrefix)
+	digits, engine, _ := strings.Cut(rest, "-")
+	instance, err := strconv.ParseUint(digits, 16, 64)
+	return instance, engine, isAside && err == nil
+}
+
+// OpenAside opens a folder with data that SetAside has renamed. It takes the engine and the node from the identity file beside
+// that folder. A node may run in the same data directory meanwhile.
+func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
+	o = o.WithDefaults()
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
+	folder = filepath.Clean(folder)
+	d := directory{fs: o.FS, path: o.FS.PathDir(folder), drivers: drivers}
+	instance, engine, ok := parseAsideFolder(o.FS.PathBase(folder))
+	if !ok || !isEngine(engine, drivers) || d.lacks(o.FS.PathBase(folder)) {
+		return nil, fmt.Errorf("%s is not a folder with data that was set aside; such a folder is in the data directory, and its name is %sINSTANCE-ENGINE", folder, asidePrefix)
+	}
+	i, err := d.read(asideIdentity(instance))
+	if err != nil {
+		return nil, err
+	}
+	driver, err := FindDriver(i.Engine, drivers)
+	if err = cmp.Or(err, i.checkKeyFile(o), o.readKeys()); err != nil {
+		return nil, err
+	}
+	o.Engine, o.Node, o.Compress = i.Engine, i.Node, i.Format >= FormatLayered
 	return driver.Open(folder, false, o)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -162,8 +163,8 @@ func TestOldDiskIsSetAside(t *testing.T) {
 }
 
 // A node serves old data if its stamp looks recent and no other member can be asked. When the others
-// return and know a newer stamp, the node sets the data aside, but keeps the writes that it has
-// acknowledged meanwhile.
+// return and know a newer stamp, the node sets the data aside, but keeps the keys that it has
+// written meanwhile. A sibling beside an older value stays in the folder, which the status names.
 func TestOldDiskIsFoundLater(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
@@ -176,6 +177,7 @@ func TestOldDiskIsFoundLater(t *testing.T) {
 	until(t, n, "serve alone", func(s dynamo.Status) bool { return s.Serving })
 	before := testaccess.Service(n).Parts()
 	put(t, n, "meanwhile", "v", nil, dynamo.WithW(1))
+	put(t, n, "k", "sibling", nil, dynamo.WithW(1))
 	for _, other := range nodes[:2] {
 		rememberDisk(t, storageOf(other), "n3")
 		cfg := clone(c)
@@ -184,12 +186,17 @@ func TestOldDiskIsFoundLater(t *testing.T) {
 		startNode(t, other.ID(), cfg)
 	}
 	until(t, n, "restart with new data", func(dynamo.Status) bool { return testaccess.Service(n).Parts() != before })
-	if found, err := filepath.Glob(filepath.Join(c.StoragePath, "aside-*-"+c.StorageEngine)); len(found) != 1 {
-		t.Errorf("the directories with old data are %v, %v; want one", found, err)
+	found, err := filepath.Glob(filepath.Join(c.StoragePath, "aside-*-"+c.StorageEngine))
+	if named := n.Status().SetAside; len(found) != 1 || len(named) != 1 || filepath.Base(named[0]) != filepath.Base(found[0]) {
+		t.Fatalf("the directories with old data are %v, %v, and the status names %v; want one", found, err, named)
 	}
 	waitReady(t, n)
 	wantValues(t, get(t, n, "k"), "v")
 	wantValues(t, get(t, n, "meanwhile"), "v")
+	if err := os.RemoveAll(found[0]); err != nil {
+		t.Fatal(err)
+	}
+	eventually.Reaches(t, "the status names no folder", n.Status, func(s dynamo.Status) bool { return len(s.SetAside) == 0 })
 }
 
 // A node with old data does not serve before other members have answered, unless ForceServe is on.

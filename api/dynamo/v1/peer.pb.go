@@ -5920,6 +5920,8 @@ type GossipState struct {
 	// in nanoseconds, unless a wall clock has gone backwards.
 	DiskStamp uint64 `protobuf:"varint,14,opt,name=disk_stamp,json=diskStamp,proto3" json:"disk_stamp,omitempty"`
 	Remembers uint64 `protobuf:"varint,15,opt,name=remembers,proto3" json:"remembers,omitempty"`
+	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it, and ignore it.
+	Unverified bool `protobuf:"varint,25,opt,name=unverified,proto3" json:"unverified,omitempty"`
 	// Voted is the highest number of a vote of the receiver that the sender knows, or 0.
 	Voted uint64 `protobuf:"fixed64,24,opt,name=voted,proto3" json:"voted,omitempty"`
 	// Format is the newest format that the sender reads. 0 means format 1.
@@ -6023,6 +6025,13 @@ func (x *GossipState) GetRemembers() uint64 {
 		return x.Remembers
 	}
 	return 0
+}
+
+func (x *GossipState) GetUnverified() bool {
+	if x != nil {
+		return x.Unverified
+	}
+	return false
 }
 
 func (x *GossipState) GetVoted() uint64 {
@@ -7318,7 +7327,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +
-	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xd0\x04\n" +
+	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xf0\x04\n" +
 	"\vGossipState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.dynamo.v1.MemberR\amembers\x12\x18\n" +
@@ -7326,7 +7335,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05phase\x18\x04 \x01(\x0e2\x10.dynamo.v1.PhaseR\x05phase\x12\x1d\n" +
 	"\n" +
 	"disk_stamp\x18\x0e \x01(\x04R\tdiskStamp\x12\x1c\n" +
-	"\tremembers\x18\x0f \x01(\x04R\tremembers\x12\x14\n" +
+	"\tremembers\x18\x0f \x01(\x04R\tremembers\x12\x1e\n" +
+	"\n" +
+	"unverified\x18\x19 \x01(\bR\n" +
+	"unverified\x12\x14\n" +
 	"\x05voted\x18\x18 \x01(\x06R\x05voted\x12\x16\n" +
 	"\x06format\x18\x10 \x01(\rR\x06format\x12\x18\n" +
 	"\abuckets\x18\x05 \x01(\rR\abuckets\x12'\n" +

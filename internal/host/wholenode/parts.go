@@ -111,6 +111,7 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	}
 	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
 	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
+	p.routines.Go(func() { s.watchAside(ctx) })
 	if p.kept != nil {
 		k := keeper{parts: p, logger: s.logger.With("folder", p.kept.Folder), latest: core.Kept{Lost: p.kept.Lost}}
 		p.routines.Go(func() { k.run(ctx) })
@@ -143,6 +144,8 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 		return err
 	}
 	p.Engine = engine
+	s.listAside()
+	o.Node.HasSetAside = len(s.SetAside()) > 0
 	if p.kept != nil {
 		o.Node.Kept = p.kept.Lost
 	}
@@ -212,7 +215,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, Watches: p.watches,
+		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, SetAside: s.SetAside, Watches: p.watches,
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},

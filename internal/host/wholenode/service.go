@@ -15,12 +15,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -53,8 +51,9 @@ type Service struct {
 	reopens reopens      // guarded by mu
 	users   *users.Guard // set by Start; nil if there is no file of users
 
-	failure   atomic.Pointer[error]  // why the node has stopped by itself
-	seedFault atomic.Pointer[string] // see SeedFault; may be nil
+	failure   atomic.Pointer[error]    // why the node has stopped by itself
+	seedFault atomic.Pointer[string]   // see SeedFault; may be nil
+	aside     atomic.Pointer[[]string] // see SetAside; may be nil
 
 	refusals transport.LogLimiter // limits the log lines about certificates of peers
 }
@@ -142,7 +141,7 @@ func (s *Service) supervise(p *Parts) {
 }
 
 // restart starts the node again, with the members that it knows as seeds. If its data is an old
-// copy (core.ErrOldDisk), it sets the data aside and keeps only what it has written since its
+// copy (core.ErrOldDisk), it sets the data aside and keeps only the keys that it has written since its
 // start. If the machine was also reverted during the run (core.ErrReverted), it does not even keep
 // that: the node has used the names of versions twice, so its own writes cannot be distinguished.
 // After core.ErrReverted alone the data is recent enough, and the node keeps all of it. If its disk
@@ -175,7 +174,7 @@ func (s *Service) restart(p *Parts, reason error) error {
 		if err != nil {
 			return err
 		}
-		s.logger.Warn("the node's old data is set aside", "folder", folder)
+		s.logger.Warn("the node's old data is set aside, and may have the only copy of some writes", "folder", folder)
 		keepsNothing := errors.Is(reason, core.ErrReverted) || errors.Is(reason, core.ErrRemoved) || errors.Is(reason, core.ErrFormerHolder)
 		if folder != "" && !keepsNothing {
 			if err := s.keepWrites(folder, p.start, status.Layouts.Live); err != nil {
@@ -191,25 +190,6 @@ func (s *Service) restart(p *Parts, reason error) error {
 	close(p.replaced)
 	go s.supervise(next)
 	return nil
-}
-
-// keepWrites copies what a start has written from data that was set aside to the new data.
-func (s *Service) keepWrites(folder string, start uint64, layouts []*ring.Layout) (err error) {
-	from, err := engines.OpenAside(s.options.Storage, folder)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, from.Close()) }()
-	to, _, err := engines.Open(s.options.Storage)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
-	return replica.CarryOver(from, s.id, start, layouts, func(batch []core.Write) error {
-		done := make(chan error, 1)
-		to.Commit(batch, core.Sync, func(err error) { done <- err })
-		return <-done
-	})
 }
 
 // Stop stops the node. Clients that are connected still get answers for Options.StopDelay and up

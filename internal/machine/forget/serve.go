@@ -85,11 +85,13 @@ func (f *Forget) answer(now core.Now, p ring.Partition, request core.Message, ou
 }
 
 // mayRegainVersions reports whether replaced versions may still arrive in a partition: in a chunk of a refill (scenario
-// reap-unfilled), or from a salvage (scenario reap-beside-kept).
+// reap-unfilled), from a salvage (scenario reap-beside-kept), or from a snapshot that no peer can recognize, because peers
+// get no new stamps of a disk that is not verified (scenario reap-unverified).
 func (f *Forget) mayRegainVersions(p ring.Partition) bool {
 	refills := f.layout.Owns(f.config.Self, p) && !f.local.IsFilled(p) && !bug.On(bug.ReapUnfilled)
 	keeps := f.view.Kept.Touches(f.layout, p) && !bug.On(bug.ReapBesideKept)
-	return refills || keeps
+	unverified := f.view.Unverified && !bug.On(bug.ReapUnverified)
+	return refills || keeps || unverified
 }
 
 // track begins a track, or returns its changes. k is the track of this round, or nil.

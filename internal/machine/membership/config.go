@@ -91,6 +91,8 @@ type Config struct {
 	// ForceServe makes the node serve without asking its peers whether its disk is an old
 	// copy.
 	ForceServe bool
+	// HasSetAside says that the data directory has data that the node has set aside.
+	HasSetAside bool
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.

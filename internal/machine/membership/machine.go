@@ -79,7 +79,8 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	m.topology = topology.New(topology.Site{Name: s.Site, Layouts: s.Layouts, Decisions: s.Decisions}, s.Sites, count)
 	m.health = health.New(cfg.health(), m.topology.Agreed)
 	m.roster = roster.New(s.Cluster, self, s.Members, m.topology, m.health, m.rng, count)
-	m.disk = diskage.New(diskage.Config{GossipInterval: cfg.GossipInterval, ForceServe: cfg.ForceServe}, s, m.roster, m.health, count)
+	m.disk = diskage.New(diskage.Config{GossipInterval: cfg.GossipInterval, ForceServe: cfg.ForceServe, HasSetAside: cfg.HasSetAside},
+		s, m.roster, m.health, count)
 	m.gossip = gossip.New(cfg.GossipInterval, m.topology, m.health, m.roster, m.disk, m.rng, count)
 	m.planner = layouts.New(layouts.Config{Shards: cfg.Shards, R: cfg.R, LayoutDelay: cfg.LayoutDelay, LayoutAuto: cfg.LayoutAuto, Spare: cfg.Spare},
 		s.Left, m.topology, m.health, m.roster, count)

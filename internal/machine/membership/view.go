@@ -31,7 +31,8 @@ func (m *Machine) View() *core.View {
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
 		Drain:      m.drain.durable,
-		Peers:      make([]core.Peer, 0, len(r.Peers)),
+		Unverified: !m.disk.Verified, Untrusted: m.disk.Untrusted(),
+		Peers: make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
 		for _, member := range l.Members() {
@@ -50,7 +51,7 @@ func (m *Machine) View() *core.View {
 }
 
 // peerView returns what the shards know about a peer. A peer without an address gets no
-// data. This applies to a peer that has not confirmed this node's disk while the disk may
+// data. This applies to a peer that this node does not trust, because either of their disks may
 // be an old copy, to one whose program is too old, and to one whose address this node has now.
 func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
@@ -84,6 +85,7 @@ func (m *Machine) Status() core.ClusterStatus {
 		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied,
 	}
 	s.Members = m.memberStatuses()
+	s.Unverified, s.Untrusted = !m.disk.Verified, m.disk.Untrusted()
 	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)
 	s.Blocking = m.planner.Blocking()
 	if newest := m.topology.Published.Newest(); newest != nil {

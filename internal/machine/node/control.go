@@ -52,6 +52,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		LayoutAuto:     o.LayoutAuto,
 		Format:         o.Format,
 		ForceServe:     o.ForceServe,
+		HasSetAside:    o.HasSetAside,
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,
 		Kept:           o.Kept,

@@ -12,41 +12,75 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// carryBytes limits one scan of CarryOver.
-const carryBytes = 1 << 20
+// scanKeysBytes limits one page of ScanKeys.
+const scanKeysBytes = 1 << 20
 
-// CarryOver saves a node's latest writes when its store turns out to be an old copy,
-// which will be set aside. It finds the versions that the node has minted since its
-// process started, and calls put with hint records for them. When the node has started
-// again with an empty store, it delivers these hints to the owners of the keys. Older
-// versions are left out, because they may have been deleted and forgotten since.
-// After core.ErrFormerHolder it must not be called, because then this is true of all versions.
+// CarryOver saves a node's latest writes when its store turns out to be an old copy, which will be set aside. It calls put
+// with a hint record for each key whose whole content the node has written since its process started. When the node has
+// started again with an empty store, it delivers these hints to the owners of the keys.
+//
+// All other keys stay behind. Their older versions may have been deleted and forgotten since. Nor can the new versions go
+// alone, because the key's clock does not say which version has replaced what: the owners would drop a value and never get
+// the version that has replaced it (scenario carry-own-versions).
+//
+// After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted and forgotten.
 func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]core.Write) error) error {
 	if bug.On(bug.DropNewWrites) {
 		return nil
 	}
+	return ScanKeys(old, func(items []core.Item) error {
+		var batch []core.Write
+		for _, item := range items {
+			if bug.On(bug.CarryOwnVersions) {
+				isOlder := func(v version.Version) bool { return v.Dot.Actor.Epoch.Start != start }
+				item.Set = version.Siblings{Clock: item.Set.Clock, Versions: slices.DeleteFunc(item.Set.Versions, isOlder)}
+			}
+			if types.IsMintedIn(item.Set, self, start) {
+				batch = appendCarriedHint(batch, item, layouts)
+			}
+		}
+		if len(batch) == 0 {
+			return nil
+		}
+		return put(batch)
+	})
+}
+
+// appendCarriedHint appends the writes that store a key as a hint for all its owners.
+func appendCarriedHint(batch []core.Write, item core.Item, layouts []*ring.Layout) []core.Write {
+	hint, at := record{set: item.Set}, item.Key.Position()
+	for _, l := range layouts {
+		for _, n := range l.Owners(l.At(at)) {
+			hint.owners = withOwner(hint.owners, n, func(o *core.HintOwner) { o.Data = true })
+		}
+	}
+	stored, _ := hint.encode()
+	batch = append(batch, core.Write{Key: item.Key.Hint(), Value: stored})
+	if core.IsRowRecord(item.Key.Data()) && len(layouts) > 0 && !bug.On(bug.CarryWithoutIndex) {
+		batch = append(batch, core.Write{Key: core.ReindexKey(layouts[0].At(at))})
+	}
+	return batch
+}
+
+// ScanKeys calls each with all keys of a store that no node uses, page by page. A key has all that the store has of it, as
+// an owner and as a fallback.
+func ScanKeys(store core.Store, each func([]core.Item) error) error {
 	for _, area := range []func() (from, to []byte){core.AllData, core.AllHints} {
 		for from, to := area(); from != nil; {
-			var batch []core.Write
-			var hintErr error
-			next, err := old.Scan(from, to, core.Limit{Keys: recountKeys, Bytes: carryBytes}, func(key, value []byte) bool {
-				var w core.Write
-				var found bool
-				if w, found, hintErr = carriedHint(old, key, value, self, start, layouts); found {
-					batch = append(batch, w)
+			var items []core.Item
+			var itemErr error
+			next, err := store.Scan(from, to, core.Limit{Keys: recountKeys, Bytes: scanKeysBytes}, func(key, value []byte) bool {
+				var item core.Item
+				if item, itemErr = wholeItem(store, slices.Clone(key), slices.Clone(value)); !item.Set.IsEmpty() {
+					items = append(items, item)
 				}
-				if found && core.IsRowRecord(key) && len(layouts) > 0 && !bug.On(bug.CarryWithoutIndex) {
-					batch = append(batch, core.Write{Key: core.ReindexKey(layouts[0].At(core.DataPosition(key)))})
-				}
-				return hintErr == nil
+				return itemErr == nil
 			})
-			if err := errors.Join(err, hintErr); err != nil {
+			if err := errors.Join(err, itemErr); err != nil {
 				return err
 			}
-			if len(batch) > 0 {
-				if err := put(batch); err != nil {
-					return err
-				}
+			if err := each(items); err != nil {
+				return err
 			}
 			from = next
 		}
@@ -54,43 +88,25 @@ func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layou
 	return nil
 }
 
-// carriedHint returns the hint record with all versions of a key that self has minted
-// in the given start, as an owner and as a fallback. found is false if there are none.
-func carriedHint(old core.Store, storeKey, value []byte, self id.Node, start uint64, layouts []*ring.Layout) (w core.Write, found bool, err error) {
+// wholeItem merges the data record and the hint record of a key, one of which is given. If the key has both, the result
+// for the hint record is empty.
+func wholeItem(store core.Store, storeKey, value []byte) (item core.Item, err error) {
 	rec, err := decodeRecord(value)
 	if err != nil {
-		return w, false, err
+		return item, err
 	}
-	key := core.KeyAt(slices.Clone(storeKey))
-	set := types.MintedIn(rec.set, self, start)
-	other := key.Hint()
+	item.Key = core.KeyAt(storeKey)
+	otherKey := item.Key.Hint()
 	if core.IsHintKey(storeKey) {
-		other = key.Data()
+		otherKey = item.Key.Data()
 	}
-	if value, err := old.Get(other); err == nil {
-		otherRecord, err := decodeRecord(value)
-		if err != nil {
-			return w, false, err
-		}
-		otherSet := types.MintedIn(otherRecord.set, self, start)
-		if core.IsHintKey(storeKey) && !otherSet.IsEmpty() {
-			return w, false, nil // the hint is created from the key's data record
-		}
-		if set, err = version.Merge(set, otherSet); err != nil {
-			return w, false, err
-		}
-	} else if !errors.Is(err, core.ErrNotFound) && !errors.Is(err, core.ErrDamaged) {
-		return w, false, err
+	other, err := recordIn(store, otherKey)
+	switch {
+	case err != nil && !errors.Is(err, core.ErrDamaged):
+		return item, err
+	case core.IsHintKey(storeKey) && !other.set.IsEmpty():
+		return item, nil
 	}
-	if set.IsEmpty() {
-		return w, false, nil
-	}
-	hint := record{set: set}
-	for _, l := range layouts {
-		for _, n := range l.Owners(l.At(key.Position())) {
-			hint.owners = withOwner(hint.owners, n, func(o *core.HintOwner) { o.Data = true })
-		}
-	}
-	stored, _ := hint.encode()
-	return core.Write{Key: key.Hint(), Value: stored}, true, nil
+	item.Set, err = version.Merge(rec.set, other.set)
+	return item, err
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// TestCarryOver checks that the versions that a node has minted since its latest start,
-// as an owner and as a fallback, are kept as hints, and no older ones.
+// TestCarryOver checks that the keys that a node has written since its latest start, as an owner and as a fallback, are
+// kept as hints, unless they have older versions too.
 func TestCarryOver(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	put := func(key, value string) {
@@ -21,10 +21,13 @@ func TestCarryOver(t *testing.T) {
 	}
 	put("old", "before")
 	put("both", "before")
+	put("replaced", "before")
 	h.store.Commit(h.out.Writes)
 	h.restartHints(2, largeLimit)
 	put("both", "since")
 	put("new", "since")
+	before, _ := h.Read(newKey("replaced"), &h.out)
+	h.Write(core.LocalWrite{Key: newKey("replaced"), Context: before.Clock, Write: version.Write{ID: version.WriteID{99}, Data: []byte("since")}}, &h.out)
 	h.fallbackPut("hinted", "since", "b")
 	h.store.Commit(h.out.Writes)
 
@@ -56,8 +59,8 @@ func TestCarryOver(t *testing.T) {
 			t.Errorf("the hint of %s is for %v and has %d versions, want the one of the latest start for both owners", item.Key, owners, len(live))
 		}
 	}
-	if len(carried) != 3 || carried["old"] {
-		t.Errorf("hints for %v, want both, new and hinted", carried)
+	if len(carried) != 3 || carried["old"] || carried["both"] {
+		t.Errorf("hints for %v, want replaced, new and hinted", carried)
 	}
 }
 

@@ -23,7 +23,7 @@ func typeScenarios() []coretest.Scenario {
 		{Name: "member-in-each-start", Bug: bug.LimitUsedEntries, Run: memberInEachStart},
 		{Name: "removal-with-long-clock", Bug: bug.LimitRemovals, Run: removalWithLongClock},
 		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
-		{Name: "map-set-aside", Bug: bug.CarryHidesShares, Run: mapSetAside},
+		{Name: "carry-old-amounts", Bug: bug.CarryOldAmounts, Run: carryOldAmounts},
 		{Name: "trimmed-while-counting", Bug: bug.TrimOthers, Run: trimmedWhileCounting},
 		{Name: "trimmed-before-crash", Bug: bug.TrimVolatile, Run: trimmedBeforeCrash},
 	}
@@ -124,15 +124,19 @@ func addTo(field string, n int64) types.Change {
 	return types.Change{Action: types.Add, Field: []byte(field), Number: n}
 }
 
-// A adds 1 to a field, which B and C have, and then 2, which only C has. C adds 4 and sets its data aside. B gets what C
-// keeps.
-func mapSetAside(t *testing.T) string {
-	a, b, c := newHarness(t), newNamedHarness(t, "b"), newNamedHarness(t, "c")
-	b.apply(a.update(types.Map, addTo("f", 1)))
-	c.apply(a.update(types.Map, addTo("f", 2)))
-	b.apply(types.MintedIn(c.update(types.Map, addTo("f", 4)), "c", 1))
-	if _, fields := types.Read(b.read(), 1); len(fields) != 1 || string(fields[0].Value) != "5" {
-		return fmt.Sprintf("the map is %q, want f=5", fields)
+// A counts 100, and its disk is copied. The counter is deleted and forgotten. A starts from the copy, adds 1, and sets its data
+// aside. Its new share carries the 100, which must not come back.
+func carryOldAmounts(t *testing.T) string {
+	a := newHarness(t)
+	add := func(n int64) version.Siblings {
+		return a.update(types.Value, types.Change{Action: types.Add, Number: n})
+	}
+	if !types.IsMintedIn(add(100), "a", 1) {
+		return "a new counter is not kept"
+	}
+	a.restart(2)
+	if types.IsMintedIn(add(1), "a", 2) {
+		return "the counter is kept with the increments of the earlier start"
 	}
 	return ""
 }

@@ -142,6 +142,19 @@ const (
 	// DropNewWrites: a node that sets an old disk aside loses what it has written since its
 	// start.
 	DropNewWrites Bug = "drop-new-writes"
+	// CarryOwnVersions: a node that sets an old disk aside keeps its own versions of a key, with a clock that also covers what
+	// the other versions have replaced.
+	CarryOwnVersions Bug = "carry-own-versions"
+	// OverwriteProof: a disk that only other old copies have confirmed loses the stamp that proves its age.
+	OverwriteProof Bug = "overwrite-proof"
+	// TrustUnverified: a disk that half of the members have confirmed sends data to all members.
+	TrustUnverified Bug = "trust-unverified"
+	// EmptyWitness: the confirmation of an empty disk verifies an old copy.
+	EmptyWitness Bug = "empty-witness"
+	// RefillFromUnverified: a node that has set an old copy aside takes data from other old copies.
+	RefillFromUnverified Bug = "refill-from-unverified"
+	// ReapUnverified: a node takes part in removal rounds while its peers get no new stamps of its disk.
+	ReapUnverified Bug = "reap-unverified"
 	// CarryFormerHolder: a node that sets an old disk aside keeps its latest writes, although rounds may have left it out.
 	CarryFormerHolder Bug = "carry-former-holder"
 	// StoreAnywhere: a node stores keys of partitions that it does not hold.
@@ -358,8 +371,8 @@ const (
 	DeleteHalf Bug = "delete-half"
 	// DropHiddenType: a change of a key that has two types removes the hidden one.
 	DropHiddenType Bug = "drop-hidden-type"
-	// CarryHidesShares: what a node keeps from an old disk replaces the shares of other nodes in a map.
-	CarryHidesShares Bug = "carry-hides-shares"
+	// CarryOldAmounts: a node keeps a counter from an old disk, although its share carries what an earlier start has counted.
+	CarryOldAmounts Bug = "carry-old-amounts"
 	// TrimOthers: a node removes what remains of other nodes' shares in the removed fields of a map.
 	TrimOthers Bug = "trim-others"
 	// TrimVolatile: a node removes what remains of its shares before their removal is on its disk.

@@ -161,6 +161,8 @@ type GossipState struct {
 	// DiskStamp is the newest disk stamp that is durable at the sender. Remembers is the newest
 	// one of the receiver that the sender knows. 0: none.
 	DiskStamp, Remembers uint64
+	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it.
+	Unverified bool
 	// Voted is the highest Envelope.Voted of the receiver that the sender knows; 0: none.
 	Voted   uint64
 	Members []Member // the sender's record, and some others
@@ -247,6 +249,10 @@ type View struct {
 	// Older has the members whose programs cannot read Agreed, sorted. They get no messages, and
 	// theirs are dropped.
 	Older []id.Node
+	// Unverified is set while this node's disk may be an old copy.
+	Unverified bool
+	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may be an old copy, sorted.
+	Untrusted []id.Node
 	// Clock says whether this node's wall clock agrees with the others.
 	Clock Clock
 	// Indexed is the incarnation of the first start since which every program that has used this
@@ -312,7 +318,7 @@ func (v *View) IsRemoved(instance uint64) bool {
 // Refuses reports whether the shards drop a message, because the sender's data directory no longer
 // belongs to the cluster or its program is too old.
 func (v *View) Refuses(e *Envelope) bool {
-	return v.IsRemoved(e.Instance) || len(v.Older) > 0 && slices.Contains(v.Older, e.From)
+	return v.IsRemoved(e.Instance) || slices.Contains(v.Older, e.From) || slices.Contains(v.Untrusted, e.From)
 }
 
 // IsStranger reports whether a request may come from a removed disk that nobody here knows. A new member is a stranger,
@@ -366,6 +372,9 @@ type ClusterStatus struct {
 	Guard *decision.Guard
 	// ExpelledBy is a member that has removed this node by force, because it was lost.
 	ExpelledBy id.Node
+	// Unverified and Untrusted are as in View.
+	Unverified bool
+	Untrusted  []id.Node
 	// NotJoined names a configured seed that is in another cluster, and says why this node does not
 	// join that cluster and what the operator can do. It is empty if there is no such seed.
 	NotJoined string

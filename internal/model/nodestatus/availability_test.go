@@ -94,3 +94,18 @@ func TestRefillNotes(t *testing.T) {
 		}
 	}
 }
+
+func TestNotesAboutUnverifiedDisks(t *testing.T) {
+	for unverified, want := range map[bool]nodestatus.Note{
+		true: {Text: "this node removes no deleted keys until these members are removed, or confirm that its disk is not an old copy: n3"},
+		false: {Urgent: true, Text: "this node replaces a disk that was an old copy, and takes no data from these members until their disks are verified: n3; " +
+			"start or remove the dead members"},
+	} {
+		st := coretest.Status(t, "aaa")
+		st.Unverified, st.Untrusted = unverified, append(st.Untrusted, "n3")
+		status := nodestatus.Of(*st, time.UTC)
+		if got := status.Notes(time.Now()); !slices.Contains(got, want) {
+			t.Errorf("the notes are %+v; want %+v", got, want)
+		}
+	}
+}

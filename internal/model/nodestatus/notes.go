@@ -36,6 +36,7 @@ func (n *noteList) urgentWhen(holds bool, format string, args ...any) {
 func (st *Status) Notes(now time.Time) []Note {
 	n := noteList{}
 	n.addCluster(st)
+	n.addOldDisks(st)
 	n.addRefills(st.Members)
 	n.addReplication(st)
 	if st.Guarded != nil {
@@ -72,6 +73,21 @@ func (n *noteList) addCluster(st *Status) {
 	}
 	for _, line := range st.Advice.ByForce() {
 		n.urgentWhen(true, "%s", line)
+	}
+}
+
+// addOldDisks adds the notes about disks that are or may be old copies.
+func (n *noteList) addOldDisks(st *Status) {
+	untrusted := strings.Join(st.Untrusted, ", ")
+	waits := st.Serving && untrusted != ""
+	n.when(waits && st.Unverified,
+		"this node removes no deleted keys until these members are removed, or confirm that its disk is not an old copy: %s", untrusted)
+	n.urgentWhen(waits && !st.Unverified,
+		"this node replaces a disk that was an old copy, and takes no data from these members until their disks are verified: %s; "+
+			"start or remove the dead members", untrusted)
+	for _, folder := range st.SetAside {
+		n.when(true, "this node has set data aside in %s, which may have the only copy of some writes; "+
+			"check it with 'dynamo export --set-aside FOLDER' before you remove it", folder)
 	}
 }
 

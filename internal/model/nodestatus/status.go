@@ -29,10 +29,16 @@ type Status struct {
 	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
-	NotJoined       string `json:"not_joined,omitempty"`
-	UnderReplicated bool   `json:"under_replicated"` // there are fewer than N nodes
-	Reachable       int    `json:"reachable"`        // other members that have answered recently
-	Isolated        bool   `json:"isolated"`         // there are other members, and none is reachable
+	NotJoined string `json:"not_joined,omitempty"`
+	// SetAside has the folders with data that this node has set aside. They may have the only copy of some writes.
+	SetAside []string `json:"set_aside,omitempty"`
+	// Unverified means that this node's disk may be an old copy, so that the node takes no part in the removal of deleted keys.
+	Unverified bool `json:"unverified,omitzero"`
+	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may be an old copy.
+	Untrusted       []string `json:"untrusted,omitempty"`
+	UnderReplicated bool     `json:"under_replicated"` // there are fewer than N nodes
+	Reachable       int      `json:"reachable"`        // other members that have answered recently
+	Isolated        bool     `json:"isolated"`         // there are other members, and none is reachable
 	// ClockOffset is this node's wall clock minus the median of the cluster, in seconds. It is absent
 	// if they differ by at most a second.
 	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
@@ -219,8 +225,8 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice, TLS, UsersFault and ClientCertificates, which need more than st.
-// Its times are in the location at.
+// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside and ClientCertificates, which need
+// more than st. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),
@@ -230,6 +236,8 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.ShownPhase().String()},
 		NotJoined:         st.NotJoined,
 		RemovedBy:         string(st.ExpelledBy),
+		Unverified:        st.Unverified,
+		Untrusted:         namesOf(st.Untrusted),
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,
 		Isolated:          st.Isolated,

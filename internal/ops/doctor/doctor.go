@@ -164,7 +164,8 @@ func (c *checker) setIdentity(d storage.Directory) {
 	r.Node, r.Instance = string(d.Identity.Node), fmt.Sprintf("%016x", d.Identity.Instance)
 	r.Aside = d.Aside
 	if len(r.Aside) > 0 {
-		c.note("%d files and folders were set aside; the node does not use them, and they can be removed", len(r.Aside))
+		c.note("%d files and folders were set aside, and the node does not use them; unless a migration has kept them, they may have the only copy "+
+			"of some writes, so check them with 'dynamo export --set-aside FOLDER' before you remove them", len(r.Aside))
 	}
 	switch m := d.Migration; {
 	case m == nil:

@@ -4,14 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
 )
@@ -21,11 +19,11 @@ const bufferBytes = 64 << 10
 
 // ExportOptions has the options of Export.
 type ExportOptions struct {
-	Nodes       *backup.Nodes
-	Status      *nodestatus.Status // of a node
-	Prefix      []byte             // of the keys to export
-	SkipGuarded bool               // leave out guarded keys
-	Progress    func(backup.Progress)
+	// Read calls each with all blocks of keys. It returns Exported.Partial.
+	Read       func(each func(*backup.Block) error) (partial int, err error)
+	Partitions int    // the number of blocks that are the last of their partitions
+	Prefix     []byte // of the keys to export
+	Progress   func(backup.Progress)
 }
 
 // Exported is the result of an export.
@@ -37,10 +35,10 @@ type Exported struct {
 	Partial int `json:"partial_partitions"`
 }
 
-// Export writes a line for each key of a cluster, in no particular order.
-func Export(ctx context.Context, o *ExportOptions, to io.Writer) (e Exported, err error) {
+// Export writes a line for each key, in no particular order.
+func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
-	e.Partial, err = backup.ReadRecords(ctx, o.Nodes, o.Status, o.SkipGuarded, func(b *backup.Block) error {
+	e.Partial, err = o.Read(func(b *backup.Block) error {
 		for i := range b.Records {
 			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Name(), o.Prefix) {
 				if err := e.add(out, r); err != nil {
@@ -51,7 +49,7 @@ func Export(ctx context.Context, o *ExportOptions, to io.Writer) (e Exported, er
 		if b.Last() {
 			partitions++
 		}
-		o.Progress(backup.Progress{Partitions: partitions, TotalPartitions: o.Status.Layout.Partitions, Keys: e.Keys, Bytes: e.Bytes})
+		o.Progress(backup.Progress{Partitions: partitions, TotalPartitions: o.Partitions, Keys: e.Keys, Bytes: e.Bytes})
 		return out.Flush()
 	})
 	return e, err
@@ -73,18 +71,18 @@ func (e *Exported) add(out io.Writer, r *backup.Record) error {
 
 // ExportFile is Export into a file that only its owner can read. The file gets its name when it is complete, because its
 // content does not show that. A name that ends in .gz turns on compression.
-func ExportFile(ctx context.Context, o *ExportOptions, path string) (e Exported, err error) {
+func ExportFile(o *ExportOptions, path string) (e Exported, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if err != nil {
 		return e, err
 	}
 	if strings.HasSuffix(path, ".gz") {
 		packed := gzip.NewWriter(f)
-		if e, err = Export(ctx, o, packed); err == nil {
+		if e, err = Export(o, packed); err == nil {
 			err = packed.Close()
 		}
 	} else {
-		e, err = Export(ctx, o, f)
+		e, err = Export(o, f)
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return e, errors.Join(err, os.Remove(f.Name()))

@@ -1,5 +1,5 @@
 // Package salvage does the work of dynamo salvage: it puts what can be read of damaged tables back into the store of a
-// stopped node. node.Salvage decides what becomes of each record.
+// stopped node. node.Salvage decides what becomes of each record. The package also reads data that a node has set aside.
 package salvage
 
 import (

@@ -65,6 +65,8 @@ type Options struct {
 	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
 	SeedFault func() string
+	// SetAside returns the folders with data that the node has set aside. It may be nil.
+	SetAside func() []string
 	// Others has handlers for further paths, which must match exactly. One of PeerPaths that ends with a slash is the
 	// beginning of others.
 	Others map[string]http.Handler
@@ -111,6 +113,9 @@ func New(o Options) *Server {
 	}
 	if o.TLS == nil {
 		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }
+	}
+	if o.SetAside == nil {
+		o.SetAside = func() []string { return nil }
 	}
 	if o.SeedFault == nil {
 		o.SeedFault = func() string { return "" }

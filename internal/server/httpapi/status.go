@@ -34,7 +34,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
 	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
-	out.ClientCertificates = s.ClientCertificates()
+	out.ClientCertificates, out.SetAside = s.ClientCertificates(), s.SetAside()
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	return out
 }

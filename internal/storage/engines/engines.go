@@ -48,6 +48,11 @@ func SetAside(o storage.Options) (folder string, err error) {
 	return storage.SetAside(o, Drivers()...)
 }
 
+// ListAside calls storage.ListAside with all drivers.
+func ListAside(o storage.Options) (folders []string, err error) {
+	return storage.ListAside(o, Drivers()...)
+}
+
 // OpenAside calls storage.OpenAside with all drivers.
 func OpenAside(o storage.Options, folder string) (storage.Engine, error) {
 	return storage.OpenAside(o, folder, Drivers()...)

@@ -78,18 +78,21 @@ func (c replicaChecker) whyRequired(k *keyHistory, i int) string {
 	return "returned by a read"
 }
 
-// checkLost reports the missing mints, unless they were lost with their disks. That must not happen to those that more nodes had
-// acknowledged than may lose their disks.
+// checkLost reports the missing mints, unless they were lost with their disks or set aside. Lost disks must not take those that more
+// nodes had acknowledged than may lose their disks.
 func (c replicaChecker) checkLost(k *keyHistory, missing audit.Set) {
 	lost := missing.And(k.lost).Minus(k.forgotten)
+	aside := lost.And(k.setAside)
+	lost = lost.Minus(aside)
 	for n, acked := range k.acked {
+		c.report.Stats.LostDisks.VersionsAside += uint64(aside.And(acked).Count())
 		c.report.Stats.LostDisks.VersionsGone += uint64(lost.And(acked).Count())
 		if n >= c.safeW() && !c.siteLost {
 			lost = lost.Minus(acked)
 		}
 	}
 	c.verify(func() {
-		c.stillNeeded(k, c.without(missing, lost, allDisksLost)).Each(func(i int) {
+		c.stillNeeded(k, c.without(c.without(missing, aside, oldDisk), lost, allDisksLost)).Each(func(i int) {
 			m := &k.mints[i]
 			c.failWrite(m.write, "lost write", "%v of write %d to %s (%v) is neither in the final siblings nor replaced by them",
 				m.dot, m.write.number, k.key, c.whyRequired(k, i))

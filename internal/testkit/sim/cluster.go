@@ -102,4 +102,7 @@ func (c *Cluster) Check() {
 func (c *Cluster) Violations() []Violation { return c.w.report.Violations }
 
 // LostWithDisks reports whether Check has missed a write because all disks that had it were lost.
-func (c *Cluster) LostWithDisks() bool { return c.w.report.Stats.LostDisks.VersionsGone > 0 }
+func (c *Cluster) LostWithDisks() bool {
+	s := &c.w.report.Stats.LostDisks
+	return s.VersionsGone+s.VersionsAside > 0
+}

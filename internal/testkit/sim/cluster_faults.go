@@ -91,11 +91,14 @@ func (c *Cluster) Revert(node int) error {
 	if old == nil {
 		return fmt.Errorf("%v has no snapshot; take one first", p.id)
 	}
-	return c.changeDisk(p, func() {
-		c.w.replaceDisk(p, old.data)
-		p.instance, p.lostDisk.revertedOld = old.instance, c.w.now-old.at > id.MaxDiskAge
-		p.lostDisk.onOldCopy = p.lostDisk.revertedOld
-	})
+	return c.changeDisk(p, func() { c.w.revert(p, old) })
+}
+
+// revert gives a process that has ended a snapshot of its disk.
+func (w *world) revert(p *process, old *snapshot) {
+	w.replaceDisk(p, old.data)
+	p.instance, p.lostDisk.revertedOld = old.instance, w.now-old.at > id.MaxDiskAge
+	p.lostDisk.onOldCopy = p.lostDisk.revertedOld
 }
 
 // Wipe gives a node an empty disk. A node that runs starts again.

@@ -79,8 +79,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"design.md", "After a node has started from a snapshot of its disk, a strict read can miss the writes that the snapshot lacks, and those that the node accepts by the snapshot's layout, until all owners have them.",
 		},
 		oldDisk: {
-			"old-disk", "reads", "while a node runs on an old disk with its old clock",
-			"design.md", "A node that starts from an old disk, or was removed from the cluster, may show deleted values while it reaches no peer.",
+			"old-disk", "reads, and writes that are set aside", "while a node runs on an old disk that its clock or another old disk has passed",
+			"design.md", "Until such a node reaches a node with a current disk, it may show deleted values, and the writes that it accepts may end up only in the folder that it sets aside.",
 		},
 		smallQuorumMoved: {
 			"small-quorum-moved", "strict requests below the configured R or W", "once reads have moved to another layout",

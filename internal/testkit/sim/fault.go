@@ -129,6 +129,7 @@ type Fault struct {
 	By     time.Duration // amount of the delay or skew, or age of the copy of a disk
 	On     trigger       // event that the fault waits for from At on
 	Count  int           // number of new nodes, or limit of fallbacks
+	Pair   int           // of Restore: the same number in two faults that restore old copies together; 0: none
 	Drains bool          // of Lose: an operator drains the datacentre first
 }
 
@@ -155,6 +156,9 @@ func (f Fault) String() string {
 	}
 	if f.Count > 0 {
 		s += fmt.Sprintf(" count %d", f.Count)
+	}
+	if f.Pair > 0 {
+		s += fmt.Sprintf(" in pair %d", f.Pair)
 	}
 	if f.Drains {
 		s += " after a drain"

@@ -60,6 +60,8 @@ type keyHistory struct {
 	// lost has the mints that are on no disk any more. notRestored has those that a node has lost with its disk, until all owners
 	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
 	lost, notRestored, reverted audit.Set
+	// onOldCopy has the mints that nodes have made on old copies of their disks, and setAside those of them that were set aside.
+	onOldCopy, setAside audit.Set
 
 	removedLives   audit.Set // the mints of expired lives that a removal round has taken from a key that stays
 	livesRemovedAt time.Duration
@@ -91,9 +93,6 @@ type mint struct {
 	beside    audit.Set     // of a mixed key: the mints that its first record has covered
 	// shownAsSibling is set if a get has shown it beside one other value, and nothing has kept that get from waiting.
 	shownAsSibling bool
-	// carried is set if the node has kept the version from a disk that it set aside. The
-	// version's clock then also covers what other writes had replaced on that disk.
-	carried bool
 }
 
 // write is one write of a client, with all its attempts.
@@ -340,6 +339,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	k.written = h.now
 	at := k.Add(past)
 	k.Name(at, m.dot)
+	if p.lostDisk.onOldCopy {
+		k.onOldCopy.Add(at)
+	}
 	if wr.transaction() != nil {
 		k.nameEarlierSteps(at, m.dot)
 	}
@@ -380,7 +382,6 @@ func (k *keyHistory) replacedBy(set *version.Siblings) audit.Set {
 // lookUp returns the mints of the versions in a set, and these together with all that they
 // replace. It reports versions that no client wrote.
 func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (shown, covered audit.Set) {
-	carried := false
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		at, ok := k.At(v.Dot)
@@ -396,10 +397,9 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 			h.fail("phantom", "%s of %s has write %d, whose client was told that it is not written", who, k.key, m.write.number)
 		}
 		shown.Add(at)
-		carried = carried || m.carried
 	}
 	covered = k.Closure(shown)
-	if carried || k.mixed != nil {
+	if k.mixed != nil {
 		covered.AddAll(k.replacedBy(set))
 	}
 	return shown, covered

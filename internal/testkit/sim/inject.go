@@ -89,6 +89,9 @@ func (w *injector) startFault(i int) {
 // applyFault applies the effect of a fault to the nodes, and reports whether it affects any.
 // updateNetwork applies the effects on the network.
 func (w *injector) applyFault(i int, f *Fault) (affected bool) {
+	if f.Kind.changesCluster() && w.hasOldPair() {
+		return false
+	}
 	switch f.Kind {
 	case Loss, Duplicate, Reorder, Cut:
 		return true

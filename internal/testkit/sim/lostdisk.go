@@ -36,8 +36,10 @@ type lostDiskState struct {
 	provablyOld, wrongClock bool
 	revertedOld             bool // a Cluster has given the node an old copy, which others may not recognize
 	// onOldCopy is set while the disk is a copy that is older than id.MaxDiskAge.
-	onOldCopy  bool
-	firstStamp core.Stamp // of the first view of the process
+	onOldCopy   bool
+	pair        int        // Fault.Pair of the node's latest old copy
+	hasSetAside bool       // the data directory has data that the node has set aside
+	firstStamp  core.Stamp // of the first view of the process
 }
 
 // diskCopy is a copy of the disk of a running node.
@@ -54,10 +56,12 @@ type LostDiskStats struct {
 	Salvaged        uint64 // times that an operator has salvaged kept records
 	YoungCopies     uint64 // restored copies up to id.MaxDiskAge old
 	OldCopies       uint64 // restored copies that were older
+	OldPairs        uint64 // pairs of those that were restored together
 	EarlierInstance uint64 // restored copies from before the disk was last empty
 	Checked         uint64 // starts that waited until peers had confirmed the disk
 	SetAside        uint64 // disks that nodes have set aside as old copies
 	KeysKept        uint64 // keys with new writes that nodes have kept from these disks
+	VersionsAside   uint64 // acknowledged versions that only these disks had, and that the nodes could not keep
 	Versions        uint64 // versions that a disk has lost
 	VersionsGone    uint64 // acknowledged versions that all disks have lost
 }
@@ -135,10 +139,13 @@ func (w *injector) discardCopies(p *process) {
 // if the node may not lose its disk now.
 func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	old := w.diskCopies[i]
-	if !p.up || !p.joined || !w.mayLoseDisk(p) || f.Kind == Restore && old == nil {
+	if !p.up || !p.joined || f.Kind == Restore && old == nil {
 		return false
 	}
-	seeds, provable := knownAddrs(p), w.isProvablyOld(p, f.By)
+	if f.Pair == 0 && !w.mayLoseDisk(p) || f.Pair != 0 && !w.joinOldPair(p, f) {
+		return false
+	}
+	seeds, provable := knownAddrs(p), f.Pair != 0 || w.isProvablyOld(p, f.By)
 	if seeds == nil { // the first node has crashed before it stored a peer; operators give it --join, as the manual says
 		seeds = w.memberAddrs(p)
 	}
@@ -159,8 +166,7 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	case f.By > id.MaxDiskAge:
 		s.OldCopies++
 		w.replaceDisk(p, old.data)
-		p.lostDisk.provablyOld = provable
-		p.lostDisk.onOldCopy = true
+		p.lostDisk.provablyOld, p.lostDisk.onOldCopy, p.lostDisk.pair = provable, true, f.Pair
 	default:
 		s.YoungCopies++
 		w.replaceDisk(p, old.data)
@@ -172,12 +178,15 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	return true
 }
 
+// provableAfter is how long a process must have run until its peers have stored one of its stamps.
+const provableAfter = 3 * time.Minute
+
 // isProvablyOld reports whether enough peers certainly remember a newer disk stamp than a copy
 // of this age has. That is so if there were no faults for long enough that the peers have heard
 // a recent stamp. If wall clocks have jumped, stamps are less exact, and the copy must be
 // older.
 func (w *facts) isProvablyOld(p *process, age time.Duration) bool {
-	return (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
+	return (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > provableAfter && w.undisturbedSince(w.now-time.Minute)
 }
 
 // carryOver returns the records that a process keeps from a disk that it sets aside.
@@ -204,7 +213,7 @@ func (w *injector) mayLoseDisk(p *process) bool {
 			incomplete++
 		}
 	}
-	return w.allJoined() && incomplete < w.maxLostDisks()
+	return w.allJoined() && incomplete < w.maxLostDisks() && !w.hasOldPair()
 }
 
 // knownAddrs returns the addresses of the members that a running process knows.
@@ -234,6 +243,7 @@ func (w *world) setDiskAside(p *process, formerHolder bool) {
 	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys", p.id, len(kept))
 	w.emit(diskSetAside{p, kept})
 	w.startEmpty(p, seeds, kept)
+	p.lostDisk.hasSetAside = true
 	w.lastDisturbance = w.now
 	w.start(p)
 }
@@ -272,7 +282,7 @@ func (w *world) replaceDisk(p *process, data table) {
 	}
 	p.stamp, p.lostDisk.planned = core.Stamp{}, false
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
-	p.lostDisk.onOldCopy = false
+	p.lostDisk.onOldCopy, p.lostDisk.hasSetAside = false, false
 	w.lossEvents++
 }
 
@@ -414,14 +424,17 @@ func (p *process) waitsForDiskCheck() bool {
 
 // String lists the counts.
 func (s *LostDiskStats) String() string {
-	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
-		s.Wiped, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
+	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d pairs, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept and %d acknowledged versions left behind; %d versions were on lost disks, %d acknowledged ones are lost",
+		s.Wiped, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.OldPairs, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.VersionsAside, s.Versions, s.VersionsGone)
 }
 
 // safeW returns the smallest W with which no acknowledged write may be lost with disks.
 func (w *facts) safeW() int {
-	if w.plan.Swaps {
+	switch {
+	case w.plan.Swaps:
 		return w.plan.W
+	case w.report.Stats.LostDisks.OldPairs > 0:
+		return max(w.maxLostDisks(), 2) + 1
 	}
 	return w.maxLostDisks() + 1
 }

@@ -90,10 +90,11 @@ func (w *facts) usesLayoutOfCopy(p *process, k *keyHistory) bool {
 	})
 }
 
-// mayShowOldData reports whether an answer may come from an old disk whose clock was restored with it.
+// mayShowOldData reports whether an answer may come from an old disk whose clock was restored with it, or that another
+// old disk has confirmed.
 func (w *facts) mayShowOldData() bool {
 	isOld := func(p *process) bool {
-		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
+		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && (p.lostDisk.wrongClock || p.runsInOldPair())
 	}
 	return w.excusedIf(slices.ContainsFunc(w.nodes, isOld), oldDisk)
 }

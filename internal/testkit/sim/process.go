@@ -249,7 +249,7 @@ func (w *world) options(p *process) node.Options {
 		AntiEntropyInterval: w.plan.AntiEntropy,
 		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.ReapInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,
-		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls, Kept: p.lostDisk.kept.lost,
+		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls, Kept: p.lostDisk.kept.lost, HasSetAside: p.lostDisk.hasSetAside,
 	}
 	if slices.ContainsFunc(w.plan.Faults, func(f Fault) bool { return f.Kind == Damage }) {
 		o.ScrubInterval = scrubInterval

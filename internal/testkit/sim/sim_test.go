@@ -39,6 +39,7 @@ var (
 	transactionsFlag = flag.Bool("sim.transactions", false, "whether clients send transactions to all clusters of TestSeed and TestHours")
 	fallbacksFlag    = flag.Bool("sim.fallbacks", false, "whether all clusters of TestSeed and TestHours that change layouts limit their fallbacks")
 	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
+	oldPairsFlag     = flag.Bool("sim.oldpairs", false, "whether pairs of nodes start from old disks in all clusters of TestSeed and TestHours that allow it")
 	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
@@ -102,6 +103,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
 		{*transactionsFlag, 0.3, plan.WithTransactions},
+		{*oldPairsFlag, 0.3, plan.WithOldPairs},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()

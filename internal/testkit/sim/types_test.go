@@ -150,20 +150,3 @@ func TestPartOfLargeCounter(t *testing.T) {
 	s.getPartly(replica.WholeSetBytes)
 	s.expect()
 }
-
-// A node sets its disk aside and keeps its own share, which lacks what another node has counted before.
-func TestCounterFromDiskThatWasSetAside(t *testing.T) {
-	s := newCounterStory(t)
-	set := s.addAt("n2", 1, s.addAt("n2", 1, version.Siblings{}).Set).Set
-	set = s.add(set)
-	for _, p := range s.w.nodes[:2] {
-		p.durable[s.k.index] = set
-	}
-	s.w.nodes[0].start = 1
-	oldDiskChecker{s.w.facts}.checkSetAside(s.w.nodes[0], nil)
-	o := s.w.clients[0].get(s.w, s.k)
-	o.options.Typed = true
-	kept := types.MintedIn(set, "n1", 1)
-	s.w.emit(finished{o, &core.Result{Code: core.CodeOK, Set: kept, Context: kept.Clock}})
-	s.expect()
-}

@@ -1,10 +1,12 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +14,9 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/ops/jsonl"
+	"github.com/dynamo-kv/dynamo/internal/ops/salvage"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
 
 // export has the flags of dynamo export.
@@ -20,6 +24,9 @@ type export struct {
 	remote.Node
 	prefix      string
 	skipGuarded bool
+
+	aside, since string
+	storage      storage.Options
 }
 
 // newExport returns the command dynamo export.
@@ -37,15 +44,24 @@ A file must not exist yet, and gets its name only when it is complete. If the
 name ends in .gz, it is compressed. Without a file, the lines go to standard
 output, and only the exit code says that they are complete.
 
-All keys are read from the nodes, also with --prefix.`,
+All keys are read from the nodes, also with --prefix.
+
+With --set-aside, the command asks no node. It reads the ordinary keys and rows
+from a folder that a node has set aside, also while that node runs. Such a
+folder can have keys that the cluster has deleted since, so check the lines
+before you import them. Run the command as the user of the node.`,
 		Example: `  dynamo export all.jsonl.gz --addr 10.0.0.1:7171
   dynamo export --prefix cart/ | jq -r .value
-  dynamo export --addr old:7171 | dynamo import --addr new:7171`,
+  dynamo export --addr old:7171 | dynamo import --addr new:7171
+  dynamo export --set-aside /var/lib/dynamo/aside-5f0c2a91d4e7b386-pebble --since 2026-12-30T08:00:00Z`,
 		Args: cli.Arguments(0, 1),
 	}
 	e.Register(cmd, "print the numbers of keys and bytes as JSON")
 	cmd.Flags().StringVar(&e.prefix, "prefix", "", "export only keys that begin with this text")
 	cmd.Flags().BoolVar(&e.skipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.Flags().StringVar(&e.aside, "set-aside", "", "read this folder with data that a node has set aside, instead of the cluster")
+	cmd.Flags().StringVar(&e.since, "since", "", "with --set-aside, export only keys that were written at this time or later, such as 2026-12-30T08:00:00Z")
+	cmd.Flags().StringVar(&e.storage.KeyFile, "encryption-key-file", "", "with --set-aside, the file with the keys of encrypted data")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := fileOf(cmd, args)
 		if err == nil && path != stdStream {
@@ -87,24 +103,61 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 	p := cli.NewProgress(cmd.ErrOrStderr())
 	defer p.End()
 	p.Off = path == stdStream && cli.IsTerminal(cmd.OutOrStdout()) // it would stand between the lines
+	switch {
+	case cmd.Flags().Changed("set-aside"):
+		return e.exportAside(cmd, path, p)
+	case e.since != "" || e.storage.KeyFile != "":
+		return cli.Usagef(cmd, "--since and --encryption-key-file need --set-aside")
+	}
 	st, nodes, err := nodesOf(cmd.Context(), &e.Node, p)
 	if err != nil {
 		return err
 	}
 	defer nodes.Close()
-	o := &jsonl.ExportOptions{
-		Nodes: nodes, Status: st, Prefix: []byte(e.prefix), SkipGuarded: e.skipGuarded,
-		Progress: func(now backup.Progress) { ofBackup(p, now) },
+	return e.write(cmd, path, p, &jsonl.ExportOptions{
+		Read: func(each func(*backup.Block) error) (int, error) {
+			return backup.ReadRecords(cmd.Context(), nodes, st, e.skipGuarded, each)
+		},
+		Partitions: st.Layout.Partitions,
+		Progress:   func(now backup.Progress) { ofBackup(p, now) },
+	})
+}
+
+// exportAside exports the keys of a folder that was set aside.
+func (e *export) exportAside(cmd *cobra.Command, path string, p *cli.Progress) (err error) {
+	var since time.Time
+	if e.since != "" {
+		if since, err = time.Parse(time.RFC3339, e.since); err != nil {
+			return cli.Usagef(cmd, "--since is %q; it must be a time such as 2026-12-30T08:00:00Z", e.since)
+		}
 	}
+	store, err := engines.OpenAside(e.storage, e.aside)
+	if err != nil {
+		return &cli.Error{Code: cli.ExitNotDone, Err: err}
+	}
+	defer func() { err = cmp.Or(err, store.Close()) }()
+	return e.write(cmd, path, p, &jsonl.ExportOptions{
+		Read: func(each func(*backup.Block) error) (int, error) {
+			return 0, salvage.ReadAside(cmd.Context(), store, since, each)
+		},
+		Progress: func(now backup.Progress) {
+			p.Update("reading", 0, func() string { return keysText(now.Keys, 0) + " exported" })
+		},
+	})
+}
+
+// write writes the lines and prints the result.
+func (e *export) write(cmd *cobra.Command, path string, p *cli.Progress, o *jsonl.ExportOptions) (err error) {
+	o.Prefix = []byte(e.prefix)
 	var result jsonl.Exported
 	if path == stdStream {
 		err = cli.PrintSecret(cmd, func() (err error) {
-			result, err = jsonl.Export(cmd.Context(), o, cmd.OutOrStdout())
+			result, err = jsonl.Export(o, cmd.OutOrStdout())
 			return err
 		})
 		cmd.SetOut(cmd.ErrOrStderr())
 	} else {
-		result, err = jsonl.ExportFile(cmd.Context(), o, path)
+		result, err = jsonl.ExportFile(o, path)
 	}
 	p.End()
 	if err != nil {

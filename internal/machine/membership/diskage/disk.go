@@ -44,15 +44,18 @@ const (
 type Config struct {
 	GossipInterval time.Duration
 	ForceServe     bool
+	HasSetAside    bool
 }
 
 // Disk is what a node knows about the age of its disk. Only its methods change the fields.
 type Disk struct {
 	// Serving says that the shards use the data. Confirmed says that enough members have
 	// answered and none has proved that the disk is an old copy, or that there are no
-	// other members. A node that serves an unconfirmed disk sends data only to members
-	// that have answered.
+	// other members.
 	Serving, Confirmed bool
+	// Verified says that the confirmations cannot all have come from other old copies; see verify. Until then the node
+	// exchanges data only with members that have confirmed the disk, and keeps the proof of the disk's age.
+	Verified bool
 	// Reverted says that the disk is a recent copy: a peer remembers a newer stamp or vote. Its ordinary keys are still served.
 	Reverted bool
 	Revision uint64 // counts the changes of what the view shows
@@ -70,6 +73,12 @@ type Disk struct {
 	// confirmedBy has the members that have confirmed the disk, and so get the newest stamp. One that is removed
 	// stays in it: it may join again, and remember a stamp that it got before this node heard of the removal.
 	confirmedBy map[id.Node]bool
+	// hasWitness says that one of these members has a verified disk, and is filled. An empty disk remembers no stamps.
+	hasWitness bool
+	// replacesOld says that this disk is being filled in place of one that was set aside, and that some members are not
+	// known to be verified. They may run on old copies too, and this disk remembers no stamps that would expose them.
+	replacesOld   bool
+	verifiedPeers map[id.Node]bool // the members that have called their disks verified, while replacesOld is set
 	// old says that the stamp is older than id.MaxDiskAge by the wall clock. Such a disk
 	// is not served before it is confirmed.
 	old bool
@@ -103,7 +112,8 @@ type stamps struct {
 
 // New returns the Disk with the stamps that a store has.
 func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *core.GossipCounters) *Disk {
-	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, confirmedBy: map[id.Node]bool{}}
+	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, confirmedBy: map[id.Node]bool{}, verifiedPeers: map[id.Node]bool{}}
+	d.replacesOld = cfg.HasSetAside && !cfg.ForceServe && (s.Cluster == 0 || s.Fill.Filling) && !bug.On(bug.RefillFromUnverified)
 	d.peerStamps, d.answeredBy = numbers{}, map[*roster.Peer]uint64{}
 	maps.Copy(d.peerStamps, s.Remembers)
 	d.stamps = stamps{stamp: s.Stamp, pending: s.Stamp, heard: s.Stamp, heardStored: s.HasHeard}
@@ -124,7 +134,7 @@ func (d *Disk) Begin(now core.Now) {
 	d.startedEmpty = d.roster.Cluster == 0
 	d.Clock.Number = max(d.Clock.Number, uint64(min(max(now.Wall-now.Steady(), 0), core.MaxVoteNumber/8*7))) // above the numbers of earlier disks
 	d.Confirmed = d.startedEmpty || d.cfg.ForceServe || len(d.roster.Peers) == 0 || bug.On(bug.ServeOldDisk) || !d.old && bug.On(bug.TrustClock)
-	d.Serving = d.Confirmed
+	d.Serving, d.Verified = d.Confirmed, d.Confirmed
 	d.serveAt = now.Mono + confirmTimeout
 	if d.old {
 		d.serveAt = core.Never
@@ -134,7 +144,7 @@ func (d *Disk) Begin(now core.Now) {
 // StartEmpty notes that this node changes its cluster without any keys. remembers is the stamp
 // that the new cluster remembers of this node, or 0.
 func (d *Disk) StartEmpty(remembers uint64) {
-	d.startedEmpty, d.Confirmed, d.Serving = true, true, true
+	d.startedEmpty, d.Confirmed, d.Serving, d.Verified = true, true, true, true
 	d.remembered = max(d.remembered, min(remembers, maxStamp))
 	clear(d.peerStamps) // the new cluster may use the same names
 	clear(d.voted)
@@ -145,6 +155,7 @@ func (d *Disk) StartEmpty(remembers uint64) {
 // that writes stay possible. guarded says that the cluster has guarded keys.
 func (d *Disk) Advance(now core.Now, guarded bool) {
 	d.guarded = guarded
+	d.verify(now)
 	d.advanceVotes(now)
 	if !d.Serving && d.roster.Duplicate == nil && now.Mono >= d.serveAt {
 		d.Serving, d.due, d.lastConfirmation = true, now.Mono, now.Mono
@@ -158,25 +169,20 @@ func (d *Disk) Next() time.Duration {
 	if !d.Serving && d.roster.Duplicate == nil {
 		next = min(next, d.serveAt)
 	}
-	if (!d.Confirmed || d.guarded && !d.MayVote) && d.roster.CanSend() {
+	if (d.needsAnswers() || d.guarded && !d.MayVote) && d.roster.CanSend() {
 		next = min(next, d.askAt)
 	}
 	return next
 }
 
-// Trusts reports whether this node may send data to a member.
-func (d *Disk) Trusts(n id.Node) bool {
-	return d.Confirmed || d.confirmedBy[n] || bug.On(bug.ServeBeforeConfirmation)
-}
-
-// ToAsk returns the members that have not confirmed the disk or its votes, when it is time to ask them again.
+// ToAsk returns the members that this node does not trust, or that have not confirmed its votes, when it is time to ask them again.
 // In a large cluster it returns twice as many as must answer. asked tells those that have just got a request.
 func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool) (ask []*roster.Peer) {
-	if d.Confirmed && !d.guarded || now.Mono < d.askAt {
+	if !d.needsAnswers() && !d.guarded || now.Mono < d.askAt {
 		return nil
 	}
 	d.askAt = now.Mono + min(confirmInterval, d.cfg.GossipInterval)
-	if !d.Confirmed && (now.Mono >= d.serveAt || d.old) || d.MayVote {
+	if d.needsAnswers() && (now.Mono >= d.serveAt || d.old) || d.MayVote {
 		d.askAt = now.Mono + d.cfg.GossipInterval
 	}
 	peers, first := d.roster.Peers, 0
@@ -185,7 +191,7 @@ func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool
 	}
 	for i := 0; i < len(peers) && len(ask) < 2*maxConfirmations; i++ {
 		p := peers[(first+i)%len(peers)]
-		if (!d.Confirmed && !d.confirmedBy[p.Record.ID] || d.awaitsAnswer(now.Mono, p)) && !asked(p) {
+		if (!d.Trusts(p.Record.ID) || d.awaitsAnswer(now.Mono, p)) && !asked(p) {
 			ask = append(ask, p)
 		}
 	}
@@ -242,7 +248,7 @@ func (d *Disk) WriteStamp(now core.Now, out *core.Out) bool {
 		return false
 	}
 	d.pending = max(d.stamp+max(1, uint64(now.Mono-d.madeAt)), d.remembered+1, uint64(max(now.Wall, 0)))
-	d.madeAt, d.due, d.heardPending = now.Mono, now.Mono+stampInterval, !d.Confirmed
+	d.madeAt, d.due, d.heardPending = now.Mono, now.Mono+stampInterval, d.keepsProof()
 	maps.DeleteFunc(d.answeredBy, func(p *roster.Peer, _ uint64) bool { return p.Health.Status == core.NoStatus })
 	d.peerStamps.trim(d.roster)
 	stored.Write(out, stored.StampsRecord, stored.EncodeStamps(stored.Stamps{Own: d.pending, Peers: d.peerStamps}))
@@ -262,7 +268,7 @@ func (d *Disk) StampDurable() { d.stamp, d.heardStored = d.pending, d.heardPendi
 // newest known one of the member's disk. This node's newest stamp goes only to members that have
 // confirmed the disk. While stored.HeardRecord exists, all members get the one in it.
 func (d *Disk) StampsFor(n id.Node) (own, remembers uint64) {
-	if d.confirmedBy[n] && d.Confirmed && !d.heardStored {
+	if d.confirmedBy[n] && !d.keepsProof() && !d.heardStored {
 		return d.stamp, d.peerStamps[n]
 	}
 	return d.heard, d.peerStamps[n]
@@ -299,6 +305,9 @@ func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, answ
 		d.answeredBy[p] = p.Record.Start
 	}
 	d.confirmDisk(now, p)
+	if !state.Unverified {
+		d.noteVerified(p)
+	}
 }
 
 // checkRemembered handles a remembered stamp that is newer than any that the member can

@@ -31,6 +31,7 @@ func start(t *testing.T, age time.Duration) (*diskage.Disk, membertest.Node) {
 func answer(d *diskage.Disk, p *roster.Peer, remembers uint64) error {
 	var out core.Out
 	d.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, true, &core.GossipState{DiskStamp: 7, Remembers: remembers}, &out)
+	d.Advance(core.Now{}, false)
 	return out.Failed
 }
 
@@ -42,7 +43,7 @@ func TestHalfOfThePeersConfirmADisk(t *testing.T) {
 	if err := answer(d, n.Roster.Peers[0], stamp); err != nil || d.Serving || !d.Trusts("b") || d.Trusts("c") || d.Revision != 1 {
 		t.Fatalf("after one answer: %v, %+v", err, d)
 	}
-	if err := answer(d, n.Roster.Peers[1], stamp); err != nil || !d.Serving || !d.Trusts("e") || d.Revision != 2 {
+	if err := answer(d, n.Roster.Peers[1], stamp); err != nil || !d.Serving || !d.Trusts("e") || d.Revision != 3 {
 		t.Fatalf("after two answers: %v, %+v", err, d)
 	}
 }

@@ -10,10 +10,13 @@
 //
 //   - Each message has the sender's disk stamp and the newest stamp that the sender
 //     remembers of the receiver's disk.
-//   - While a node's disk is unconfirmed, its View has no address of peers that have
-//     not confirmed it. So the node sends them no data.
-//   - A node sends its newest stamp to a peer only after this peer has confirmed the
-//     disk. Otherwise it would overwrite the peer's proof that the disk is old.
+//   - Old copies confirm each other. So a disk is verified only if all members have confirmed
+//     it, or half of them, among them a filled member whose own disk is verified.
+//   - Until a node's disk is verified, the node exchanges no data with peers that have not
+//     confirmed it, and stores the stamp with which the disk was found (stored.HeardRecord).
+//   - A node sends its newest stamp to a peer only after the disk is verified and this peer has
+//     confirmed it. Otherwise it would overwrite the peer's proof that the disk is old.
+//   - A node that has set an old copy aside exchanges data only with verified disks.
 //   - A peer that has confirmed the disk gets only stamps that this process has made.
 //     If it remembers a newer one, the machine was reset to an earlier snapshot
 //     together with its memory. The node then fails with core.ErrReverted, and for
@@ -28,4 +31,11 @@
 // A node tells each peer its disk stamp directly. In the gossiped member records, stamps would
 // change 17 records a second with 1,000 members. The local clock cannot replace stamps, because it
 // may be restored together with the disk.
+//
+// While a disk is not verified, its peers get no newer stamp, and would miss a snapshot of this time. So the node takes
+// no part in removal rounds meanwhile. It could give newer stamps to the peers that have confirmed it, but would then
+// have to store for each peer which stamp that peer may remember.
+//
+// Only a disk that replaces an old copy waits for verified peers. If each empty disk did so, a cluster of three with
+// one dead node and one empty disk would refuse writes after a restart of the third node.
 package diskage

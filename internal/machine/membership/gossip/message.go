@@ -88,7 +88,7 @@ func (g *Gossip) sendState(now core.Now, e core.Envelope, state *core.GossipStat
 	}
 	state.Format, state.Decided, state.Wall = g.health.OwnFormat(), g.topology.Decisions.Number, int64(now.Wall)
 	state.DiskStamp, state.Remembers = g.disk.StampsFor(e.To)
-	state.Voted = g.disk.VotedBy(e.To)
+	state.Voted, state.Unverified = g.disk.VotedBy(e.To), !g.disk.Verified
 	out.Sends = g.appendMessage(out.Sends, now, e, state.Cluster)
 }
 

@@ -18,7 +18,7 @@ const (
 	MembersRecord   = "members"
 	LayoutsRecord   = "layouts"
 	StampsRecord    = "stamps"
-	HeardRecord     = "stamp-heard" // exists while the node serves an unconfirmed disk
+	HeardRecord     = "stamp-heard" // exists while the node serves a disk that is not verified
 	DecisionsRecord = "decisions"
 	VotesRecord     = "votes"
 	LeftRecord      = "left" // exists when the node has left the cluster

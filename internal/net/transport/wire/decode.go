@@ -427,7 +427,8 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 	wanted, wantsErr := wants(in)
 	out := core.GossipState{
 		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(),
-		Voted: in.GetVoted(), Wall: in.GetWall(),
+		Unverified: in.GetUnverified(),
+		Voted:      in.GetVoted(), Wall: in.GetWall(),
 		Members: members, Layouts: live, Digest: digest, Wants: wanted,
 	}
 	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, siteOf(in, &out), decisionsOf(in, &out))

@@ -273,7 +273,7 @@ func keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
 
 func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	out := &dynamov1.GossipState{
-		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Voted: s.Voted,
+		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Unverified: s.Unverified, Voted: s.Voted,
 		Cluster: s.Cluster, Format: uint32(s.Format),
 		Members: make([]*dynamov1.Member, len(s.Members)),
 		Phase:   dynamov1.Phase(s.Layouts.Phase),

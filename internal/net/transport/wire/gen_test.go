@@ -209,11 +209,12 @@ func genFill(t *rapid.T) (f core.Fill) {
 
 func genState(t *rapid.T) core.GossipState {
 	s := core.GossipState{
-		Cluster:   rapid.Uint64().Draw(t, "cluster"),
-		Format:    core.Format(rapid.Uint32().Draw(t, "format")),
-		DiskStamp: rapid.Uint64().Draw(t, "disk stamp"),
-		Remembers: rapid.Uint64().Draw(t, "remembers"),
-		Wall:      rapid.Int64().Draw(t, "wall"),
+		Cluster:    rapid.Uint64().Draw(t, "cluster"),
+		Format:     core.Format(rapid.Uint32().Draw(t, "format")),
+		DiskStamp:  rapid.Uint64().Draw(t, "disk stamp"),
+		Remembers:  rapid.Uint64().Draw(t, "remembers"),
+		Unverified: rapid.Bool().Draw(t, "unverified"),
+		Wall:       rapid.Int64().Draw(t, "wall"),
 	}
 	for range rapid.IntRange(0, 4).Draw(t, "members") {
 		s.Members = append(s.Members, genMember(t))
@@ -520,7 +521,7 @@ func samples(tb testing.TB) []core.Message {
 	next := decided
 	next.Number++
 	state := core.GossipState{
-		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Voted: 12,
+		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Unverified: true, Voted: 12,
 		Members: []core.Member{{
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,

@@ -1,0 +1,32 @@
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// ReadAside calls each with the keys of a store that was set aside, if they were written at the time since or later. It
+// leaves out guarded keys, and keys that are deleted or have expired.
+func ReadAside(ctx context.Context, store core.Store, since time.Time, each func(*backup.Block) error) error {
+	now := time.Now().UnixNano()
+	isRecent := func(v version.Version) bool { return !time.Unix(0, v.Timestamp).Before(since) }
+	return replica.ScanKeys(store, func(items []core.Item) error {
+		var block backup.Block
+		for _, item := range items {
+			if !slices.ContainsFunc(item.Set.Versions, isRecent) {
+				continue
+			}
+			if r := backup.RecordOf(item.Key, item.Set, now); len(r.Values) > 0 {
+				block.Records = append(block.Records, r)
+			}
+		}
+		return cmp.Or(ctx.Err(), each(&block))
+	})
+}

@@ -1,0 +1,176 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+)
+
+// In these scenarios A, B and C own the key k. The disks of A and B are copied while k has the value v.
+func oldDiskScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "carry-own-versions", Bug: bug.CarryOwnVersions, Run: carryOwnVersions},
+		{Name: "carry-beside-old-peer", Bug: bug.CarryOwnVersions, Run: carryBesideOldPeer},
+		{Name: "overwrite-proof", Bug: bug.OverwriteProof, Run: overwriteProof},
+		{Name: "trust-unverified", Bug: bug.TrustUnverified, Run: trustUnverified},
+		{Name: "empty-witness", Bug: bug.EmptyWitness, Run: refillBesideOldDisk},
+		{Name: "refill-from-unverified", Bug: bug.RefillFromUnverified, Run: refillBesideOldDisk},
+		{Name: "reap-unverified", Bug: bug.ReapUnverified, Run: reapUnverified},
+	}
+}
+
+func TestOldDiskScenarios(t *testing.T) {
+	long.Only(t)
+	coretest.RunScenarios(t, oldDiskScenarios())
+}
+
+type oldDiskStage struct{ *fillStage }
+
+func newOldDiskStage(t *testing.T) oldDiskStage {
+	t.Helper()
+	s := oldDiskStage{newFillStage(t, manualPlan(1, 3))}
+	s.noRepairs, s.w.plan.Swaps = false, false
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "v", Quorum: 3})
+	s.must(s.Snapshot(s.a))
+	s.must(s.Snapshot(s.b))
+	return s
+}
+
+// forgetKey deletes k, and waits until its tombstone is removed.
+func (s oldDiskStage) forgetKey() {
+	s.t.Helper()
+	s.mustDo(Request{Node: s.a, Op: core.OpDelete, Key: "k", Quorum: 3})
+	if s.run(removalTime); !s.w.history.byKey["k"].reaped {
+		s.t.Fatal("the tombstone is not removed")
+	}
+}
+
+// revertPair cuts C off, and starts A and B from their copies, with right clocks.
+func (s oldDiskStage) revertPair() {
+	s.t.Helper()
+	s.isolate(true, s.c)
+	for _, n := range []int{s.a, s.b} {
+		p := s.w.nodes[n]
+		s.must(s.Kill(n))
+		s.w.revert(p, s.snapshots[n])
+		p.lostDisk.pair, p.lostDisk.provablyOld = 1, true
+	}
+	s.must(s.Start(s.a))
+	s.must(s.Start(s.b))
+	s.run(5 * time.Second)
+}
+
+// expectAside connects all nodes, and returns the violations, or how many nodes have not set their data aside.
+func (s oldDiskStage) expectAside(nodes uint64) string {
+	s.w.hold = nil
+	s.cut(s.c, []int{s.a, s.b}, false)
+	s.cut(s.a, []int{s.b}, false)
+	s.run(time.Minute)
+	if n := s.w.report.Stats.LostDisks.SetAside; n != nodes {
+		return fmt.Sprintf("%d nodes have set their data aside, want %d", n, nodes)
+	}
+	return s.end()
+}
+
+// carryOwnVersions: A runs alone on its copy. A put replaces v by x, and fails. A restarts, and a put of y beside x fails too.
+func carryOwnVersions(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.run(removalTime)
+	s.revertAlone(s.a)
+	s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.restart(s.a)
+	s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Blind: true})
+	s.SetClock(s.a, 0)
+	return s.expectAside(1)
+}
+
+// carryBesideOldPeer: A replaces v by x, B adds y, and both writes are acknowledged. Only A restarts.
+func carryBesideOldPeer(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.run(removalTime)
+	s.revertPair()
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "y", Blind: true})
+	s.restart(s.a)
+	found := s.expectAside(2)
+	if n := s.w.report.Stats.Excuses[oldDisk]; found == "" && n != 1 {
+		t.Errorf("the excuse was needed %d times, want once", n)
+	}
+	return found
+}
+
+// overwriteProof: A and B confirm each other, and restart before they reach C.
+func overwriteProof(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.forgetKey()
+	s.revertPair()
+	s.restart(s.a)
+	s.restart(s.b)
+	return s.expectAside(2)
+}
+
+// trustUnverified: A and B confirm each other. When the network heals, a read reaches C before any gossip does.
+func trustUnverified(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.forgetKey()
+	s.revertPair()
+	s.also = func(e *core.Envelope) time.Duration {
+		if e.Req.Machine() == core.MachineMembership && (e.From == nodeID(s.c) || e.To == nodeID(s.c)) {
+			return core.Never
+		}
+		return 0
+	}
+	s.isolate(false, s.c)
+	s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.c, Op: core.OpGet, Key: "k", Quorum: 3})
+	return s.expectAside(2)
+}
+
+// refillBesideOldDisk: only A reaches C, and sets its data aside. B restarts, and sees only the empty disk of A.
+func refillBesideOldDisk(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.forgetKey()
+	s.revertPair()
+	s.cut(s.a, []int{s.c}, false)
+	s.run(time.Minute)
+	s.restart(s.b)
+	s.do(Request{Node: s.b, Op: core.OpGet, Key: "k"})
+	s.run(time.Minute)
+	return s.expectAside(2)
+}
+
+// reapUnverified: all nodes lose power, and F, which is no holder of k, stays down. The others confirm each other, and their
+// peers get no new stamps. A's disk is copied, k is deleted, and A starts from the copy.
+func reapUnverified(t *testing.T) string {
+	t.Helper()
+	s := newHolderStage(t)
+	s.setLimit(1, s.a)
+	s.run(removalTime)
+	for n := range MaxNodes {
+		s.must(s.Kill(n))
+	}
+	s.run(removalTime)
+	for n := range MaxNodes {
+		if n != s.f {
+			s.must(s.Start(n))
+		}
+	}
+	s.run(time.Minute)
+	s.expectOK("the put", s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "v"}))
+	s.must(s.Snapshot(s.a))
+	s.expectOK("the delete", s.do(Request{Node: s.a, Op: core.OpDelete, Key: "k"}))
+	s.run(removalTime)
+	s.must(s.Revert(s.a))
+	s.run(2 * time.Minute)
+	return s.end()
+}
