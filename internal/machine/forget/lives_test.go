@@ -74,6 +74,27 @@ func lifeWithDelete(t *testing.T) string {
 	return ""
 }
 
+// The first owner's clock is hours ahead, and nobody has noticed it. By that clock a counter has expired, and was created again.
+func TestLifeIsRemovedOnlyByTheClocksOfAllOwners(t *testing.T) {
+	const ahead = 3 * time.Hour
+	c := newCluster(t)
+	c.owners[0].skew = ahead
+	c.view()
+	first := c.changeAtOwners(increment(), 2*time.Hour)
+	second, _ := increment().Apply(first, types.Stamp{Actor: actor(1), Wall: int64(c.at(c.owners[0]).Wall), Lives: true, Hides: true})
+	c.store(second.Set, c.owners...)
+	c.run(2 * removalTime)
+	if diff := c.wantLives(2); diff != "" {
+		t.Errorf("before the expiry: %s", diff)
+	}
+	c.owners[1].skew, c.owners[2].skew = ahead, ahead
+	c.view()
+	c.run(2 * removalTime)
+	if diff := c.wantLives(1); diff != "" {
+		t.Errorf("after the expiry: %s", diff)
+	}
+}
+
 // A rate limiter uses its key all the time, and its writes evict lives. Rounds still remove the oldest ones, and at last the key.
 func TestLivesOfBusyKeyAreRemoved(t *testing.T) {
 	c := newCluster(t)

@@ -121,6 +121,26 @@ func reapVolatile(t *testing.T) string {
 	return ""
 }
 
+// A fallback has removed the only key that it had of the partition, but a crash could bring the value back.
+func TestRemovalThatIsNotDurableKeepsTombstone(t *testing.T) {
+	v, _ := deleted()
+	for name, k := range map[string]struct{ store, remove func(*cluster) }{
+		"replica": {func(c *cluster) { c.store(v, c.other) }, func(c *cluster) { c.remove(c.other) }},
+		"hint":    {func(c *cluster) { c.hint(c.other, c.key, true) }, func(c *cluster) { c.hint(c.other, c.key, false) }},
+	} {
+		c := newDeleted(t)
+		k.store(c)
+		c.other.store.Slow = true
+		k.remove(c)
+		c.run(2 * removalTime)
+		c.expect("while the removal of the "+name+" is not durable", "ooo")
+		c.other.store.Slow = false
+		c.collect(c.other)
+		c.run(2 * removalTime)
+		c.expect("when the removal of the "+name+" is durable", "---")
+	}
+}
+
 // lostTombstone returns a failure if the owners have removed the tombstone of the value at m.
 func (c *cluster) lostTombstone(m *member) string {
 	c.t.Helper()

@@ -75,6 +75,26 @@ func TestCollectionsReadOneRowEach(t *testing.T) {
 	}
 }
 
+// A list must not show a collection, or its delete, that a crash could undo.
+func TestCollectionsWaitUntilTheirRowsAreDurable(t *testing.T) {
+	h := newHintHarness(t, largeLimit)
+	row := core.NewCollection(hintPartitions, "c").Row([]byte("r"))
+	first, last := h.hints.span(h.hints.partitionOf(row))
+	wantList := func(when string, want uint64) {
+		t.Helper()
+		page, batch := h.List(first, last, &core.List{ListOptions: core.ListOptions{Collections: true}}, &h.out)
+		if len(page.Items) != 1 || batch != want {
+			t.Errorf("%s, the list has %d collections and waits for batch %d; want one collection and batch %d", when, len(page.Items), batch, want)
+		}
+	}
+	for i, tombstone := range []bool{false, true} {
+		written := h.Write(core.LocalWrite{Key: row, Overwrite: true, Write: version.Write{ID: version.WriteID{1, byte(i)}, Tombstone: tombstone}}, &h.out)
+		wantList("before the sync", written.Batch)
+		h.commit()
+		wantList("after the sync", 0)
+	}
+}
+
 // TestCollectionSearch compares the search in a tree with a filter of all names.
 func TestCollectionSearch(t *testing.T) {
 	text := func(t *rapid.T, least int) string {
