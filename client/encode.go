@@ -128,7 +128,7 @@ func (r *request) setPage(m *dynamov1.Request) {
 	case core.OpRange:
 		m.Op = &dynamov1.Request_Range{Range: &dynamov1.RangeRequest{
 			Collection: []byte(*r.Collection), From: []byte(r.From), To: []byte(r.To), Prefix: r.key, Reverse: r.Reverse,
-			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(), Latest: r.Latest,
+			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(), Latest: r.Latest, ConfirmDeletes: r.ForWrite, W: uint32(r.W),
 		}}
 	case core.OpCount:
 		m.Op = &dynamov1.Request_Count{Count: &dynamov1.CollectionRequest{

@@ -192,7 +192,7 @@ func (c *Collection) Count(ctx context.Context, r Range, options ...Option) (row
 // With the zero Range it deletes the collection.
 func (c *Collection) DeleteRange(ctx context.Context, r Range, options ...Option) (deleted int, err error) {
 	for cursor, left := "", r; ; {
-		rows, next, err := c.values().RangePage(ctx, left, cursor, c.with(options))
+		rows, next, err := c.values().RangePage(ctx, left, cursor, append(c.with(options), forWrite))
 		if err != nil {
 			return deleted, err
 		}

@@ -41,5 +41,8 @@ func (c *Collection) withOnly(filter Option, ofCall []Option) []Option {
 // forTyped removes the options about siblings, which counters, sets, maps and expiries do not have.
 func forTyped(o *options) { o.KeepFor(core.OpGetFields) }
 
+// forWrite is for a range whose rows are deleted. It also completes the deletes that have failed on their way to W nodes.
+func forWrite(o *options) { o.ForWrite = true }
+
 // withoutOverwrite is for writes that have the context of their own read.
 func withoutOverwrite(o *options) { o.Overwrite = false }

@@ -57,6 +57,35 @@ func TestOptionsOfACollection(t *testing.T) {
 	})
 }
 
+// The power fails when only the coordinator of a delete has stored it. DeleteRange brings the tombstone to the other owners.
+func TestVirtualDeleteRangeConfirmsDeletes(t *testing.T) {
+	noRepair := func(c *dynamo.Config) { c.AntiEntropyInterval = 0 }
+	onBothInLab(t, 3, noRepair, func(t *testing.T, l *lab, c database) {
+		ctx, collection := t.Context(), c.(store.RowStore).Collection("c")
+		l.pass(time.Minute) // until the layout has all nodes
+		seen := must(collection.Put(ctx, "r", []byte("v"), nil, store.WithW(3)))(t)
+		l.split(1)
+		rows, failed := l.hosts[1].node.Collection("c"), make(chan error)
+		go func() { failed <- errorOf(rows.Delete(ctx, "r", seen)) }()
+		l.pass(100 * time.Millisecond)
+		l.powerOff(1)
+		if <-failed == nil {
+			t.Fatal("the delete succeeds at one node")
+		}
+		l.pass(time.Minute) // until the others have closed the connections with its messages
+		l.powerOn(1)
+		l.net.Heal()
+		l.pass(10 * time.Second)
+		must(l.hosts[0].node.Collection("c").Get(ctx, "r", store.WithR(1)))(t) // this owner lacks the tombstone
+		if n := must(collection.DeleteRange(ctx, store.Range{}, store.WithW(3)))(t); n != 0 {
+			t.Errorf("%d rows are deleted; want 0", n)
+		}
+		l.split(1)
+		wantError(t, errorOf(l.hosts[0].node.Collection("c").Get(ctx, "r")), store.ErrKeyNotFound)
+		l.net.Heal()
+	})
+}
+
 // The only owner of some counters, sets and maps fails. A session that has changed or read them must neither show nor change
 // an older state.
 func TestVirtualTypesOfASession(t *testing.T) {

@@ -107,6 +107,39 @@ func byHand(data string, seen map[string]uint64) debugapi.Version {
 	return debugapi.Version{Data: []byte(data), VectorClock: seen, Timestamp: debugapi.Time{Time: time.Date(2026, 11, 26, 10, 0, 0, 1, time.UTC)}}
 }
 
+// A delete has failed after one node had stored it. A list that confirms deletes brings it to the others.
+func TestListConfirmsDeletes(t *testing.T) {
+	t.Parallel()
+	c := memoryConfig(3)
+	c.AntiEntropyInterval = time.Hour
+	nodes, r := startCluster(t, 3, c), newRPC(t)
+	put(t, nodes[0], "k", "v", nil, dynamo.WithW(3))
+	tombstone := byHand("", r.get(nodes[0], "k").Values[0].VectorClock)
+	tombstone.IsTombstone = true
+	if err := r.put(nodes[0], "k", tombstone); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		header string
+		status int
+	}{{"all", http.StatusBadRequest}, {"4", http.StatusBadRequest}, {"3", http.StatusOK}, {"default", http.StatusOK}} {
+		req := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+nodes[0].Addr()+"/v1/keys", http.NoBody))(t)
+		req.Header.Set("Dynamo-Confirm-Deletes", step.header)
+		res, err := r.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := res.Body.Close(); err != nil || res.StatusCode != step.status {
+			t.Errorf("with the header %q, the list has the status %d, %v", step.header, res.StatusCode, err)
+		}
+	}
+	for _, n := range nodes {
+		if got := r.get(n, "k").Values; len(got) != 1 || !got[0].IsTombstone {
+			t.Errorf("%s stores %+v; want the tombstone", n.Addr(), got)
+		}
+	}
+}
+
 func TestRPCPut(t *testing.T) {
 	t.Parallel()
 	n, r := startNode(t, "n1", memoryConfig(1)), newRPC(t)

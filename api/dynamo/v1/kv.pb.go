@@ -926,13 +926,17 @@ type RangeRequest struct {
 	// Reverse begins with the highest sort key.
 	Reverse bool `protobuf:"varint,5,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// The rest has the same meaning as in a KeysRequest.
-	Limit         uint32     `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	Cursor        []byte     `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	R             uint32     `protobuf:"varint,8,opt,name=r,proto3" json:"r,omitempty"`
-	Quorum        QuorumKind `protobuf:"varint,9,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
-	Latest        bool       `protobuf:"varint,10,opt,name=latest,proto3" json:"latest,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit  uint32     `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor []byte     `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	R      uint32     `protobuf:"varint,8,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum QuorumKind `protobuf:"varint,9,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	Latest bool       `protobuf:"varint,10,opt,name=latest,proto3" json:"latest,omitempty"`
+	// ConfirmDeletes is for a client that deletes the rows. The page then leaves out a deleted row only when w nodes store its
+	// delete, or the configured number if w is 0. Nodes of release 0.5 and earlier ignore both fields.
+	ConfirmDeletes bool   `protobuf:"varint,11,opt,name=confirm_deletes,json=confirmDeletes,proto3" json:"confirm_deletes,omitempty"`
+	W              uint32 `protobuf:"varint,12,opt,name=w,proto3" json:"w,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RangeRequest) Reset() {
@@ -1033,6 +1037,20 @@ func (x *RangeRequest) GetLatest() bool {
 		return x.Latest
 	}
 	return false
+}
+
+func (x *RangeRequest) GetConfirmDeletes() bool {
+	if x != nil {
+		return x.ConfirmDeletes
+	}
+	return false
+}
+
+func (x *RangeRequest) GetW() uint32 {
+	if x != nil {
+		return x.W
+	}
+	return 0
 }
 
 // RangeReply is a page of rows, in order. It can be empty although there are more pages.
@@ -4661,7 +4679,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"get_expiry\x18\x13 \x01(\v2\x1b.dynamo.v1.GetExpiryRequestH\x00R\tgetExpiry\x12<\n" +
 	"\n" +
 	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiryB\x04\n" +
-	"\x02op\"\x87\x02\n" +
+	"\x02op\"\xbe\x02\n" +
 	"\fRangeRequest\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
@@ -4675,7 +4693,9 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x01r\x18\b \x01(\rR\x01r\x12-\n" +
 	"\x06quorum\x18\t \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x16\n" +
 	"\x06latest\x18\n" +
-	" \x01(\bR\x06latest\"b\n" +
+	" \x01(\bR\x06latest\x12'\n" +
+	"\x0fconfirm_deletes\x18\v \x01(\bR\x0econfirmDeletes\x12\f\n" +
+	"\x01w\x18\f \x01(\rR\x01w\"b\n" +
 	"\n" +
 	"RangeReply\x12\"\n" +
 	"\x04rows\x18\x01 \x03(\v2\x0e.dynamo.v1.RowR\x04rows\x12\x16\n" +

@@ -462,6 +462,21 @@ func (m *RangeRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.W != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.W))
+		i--
+		dAtA[i] = 0x60
+	}
+	if m.ConfirmDeletes {
+		i--
+		if m.ConfirmDeletes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
+	}
 	if m.Latest {
 		i--
 		if m.Latest {
@@ -4124,6 +4139,12 @@ func (m *RangeRequest) SizeVT() (n int) {
 	if m.Latest {
 		n += 2
 	}
+	if m.ConfirmDeletes {
+		n += 2
+	}
+	if m.W != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.W))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -6872,6 +6893,45 @@ func (m *RangeRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Latest = bool(v != 0)
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ConfirmDeletes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ConfirmDeletes = bool(v != 0)
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field W", wireType)
+			}
+			m.W = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.W |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -174,6 +174,7 @@ func contextOfAnother(t *testing.T) string {
 func TestScenariosOfShortcuts(t *testing.T) {
 	for name, run := range map[string]func(*testing.T) string{
 		"hidden-overflow": hiddenOverflow, "context-of-another": contextOfAnother, "delete-missed": deleteMissed, "delete-repeated": deleteRepeated,
+		"delete-retried": deleteRetried, "read-unconfirmed": readUnconfirmed, "list-unconfirmed": listUnconfirmed, "large-difference": largeDifference,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if failure := run(t); failure != "" {

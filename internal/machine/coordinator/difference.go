@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -13,8 +14,14 @@ import (
 // A new expiry, or a change of one field, is a small part of its key, and other owners nearly always have the rest. So they first
 // get only the difference, with the digest of the whole set. An owner whose merge has another digest refuses it, and gets the whole set.
 
-// contendedFor is how long after a write of another node a change is sent as a whole. It is many times the duration of a write.
-const contendedFor = 50 * time.Millisecond
+const (
+	// contendedFor is how long after a write of another node a change is sent as a whole. It is many times the duration of a write.
+	contendedFor = 50 * time.Millisecond
+
+	// LargeSetBytes is the size above which the whole set costs more than a refused difference. Without core.FormatDifferences,
+	// owners get only the changed part of such a set.
+	LargeSetBytes = 4 << 10
+)
 
 // replication is what a write sends to other owners.
 type replication struct {
@@ -27,16 +34,22 @@ type replication struct {
 
 // replicationOf returns what is sent for a write that this node has minted.
 func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication {
-	whole := replication{set: res.Set}
-	isSmall := res.Set.Size() < cmp.Or(r.c.config.DigestBytes, digestBytes)
-	if r.Update == nil || r.Update.IsTransaction() || isSmall || r.c.view.Agreed < core.FormatDifferences {
+	whole, size := replication{set: res.Set}, res.Set.Size()
+	if r.Update == nil || r.Update.IsTransaction() || size < cmp.Or(r.c.config.DigestBytes, digestBytes) {
 		return whole
 	}
-	if res.Partial || r.hasOtherWriters(now, res.Previous) {
+	isLarge := size > LargeSetBytes
+	if r.c.view.Agreed < core.FormatDifferences || isLarge && bug.On(bug.DifferenceWithoutDigest) {
+		if isLarge && !res.Delta.IsEmpty() && !r.standsIn {
+			return replication{set: res.Delta} // an owner that has missed an earlier change cannot notice that
+		}
+		return whole
+	}
+	if !isLarge && r.hasOtherWriters(now, res.Previous) {
 		return whole
 	}
 	difference := res.Set.Since(res.Previous)
-	if 2*difference.Size() > res.Set.Size() {
+	if 2*difference.Size() > size {
 		return whole
 	}
 	return replication{set: res.Set, difference: difference, digest: core.DigestOf(res.Set)}

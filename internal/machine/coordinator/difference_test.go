@@ -1,11 +1,12 @@
 package coordinator
 
 import (
+	"bytes"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -13,8 +14,7 @@ import (
 // persistLarge removes the TTL of a value of 1 KiB that node b has written some time ago. It returns the message to b.
 func persistLarge(t *testing.T, agreed core.Format, age time.Duration) (*bench, core.Envelope) {
 	b := newBench(t, "a", 3)
-	live := []*ring.Layout{b.Coordinator.view.ReadLayout()}
-	b.setView(&core.View{Self: "a", Cluster: 1, Agreed: agreed, Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}})
+	b.agreeOn(agreed)
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	stored, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: int64(b.now.Wall - age), Data: make([]byte, 1<<10)})
 	b.submit(b.update(true, types.None, types.Change{Action: types.End}))
@@ -37,6 +37,37 @@ func TestWhenOwnersGetOnlyADifference(t *testing.T) {
 		if m := e.Msg.(*core.Apply); len(m.Set.Versions) != c.versions || (m.Whole != 0) != (c.versions == 1) {
 			t.Errorf("%s: the owner gets %d versions and the digest %x; want %d versions", name, len(m.Set.Versions), m.Whole, c.versions)
 		}
+	}
+}
+
+// changeLarge adds a member again to a large set that node b has just written. It returns the set, and the message to b.
+func changeLarge(t *testing.T, agreed core.Format) (version.Siblings, *core.Apply) {
+	b := newBench(t, "a", 3)
+	b.agreeOn(agreed)
+	members := &types.Update{Type: types.Set}
+	for i := range 8 {
+		members.Changes = append(members.Changes, types.Change{Action: types.Put, Field: bytes.Repeat([]byte{byte(i)}, LargeSetBytes/8)})
+	}
+	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	stored, _ := members.Apply(version.Siblings{}, types.Stamp{Actor: actor, Wall: int64(b.now.Wall)})
+	b.submit(b.update(true, types.Set, types.Change{Action: types.Put, Field: members.Changes[0].Field}))
+	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: stored.Set})
+	b.commit()
+	whole, _ := b.replica.Read(newKey(b.key(true)), &b.out)
+	return whole, b.take("b").Msg.(*core.Apply)
+}
+
+// largeDifference is the scenario large-difference: an owner must be able to tell that it has missed an earlier change.
+func largeDifference(t *testing.T) string {
+	if whole, m := changeLarge(t, core.FormatDifferences); len(m.Set.Versions) != 1 || m.Whole != core.DigestOf(whole) {
+		return fmt.Sprintf("the owner gets %d versions and the digest %x", len(m.Set.Versions), m.Whole)
+	}
+	return ""
+}
+
+func TestOlderMembersGetThePartOfALargeSet(t *testing.T) {
+	if _, m := changeLarge(t, core.FormatRows); len(m.Set.Versions) != 1 || m.Whole != 0 {
+		t.Errorf("the owner gets %d versions and the digest %x; want one version and no digest", len(m.Set.Versions), m.Whole)
 	}
 }
 

@@ -147,8 +147,8 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	return then(repair)
 }
 
-// skipIfMissing returns the result of a write with Options.IfExists that must not go on. A repeated write goes on, because
-// the tombstone may be its own and need more votes.
+// skipIfMissing returns the result of a write with Options.IfExists that must not go on. A write goes on if the tombstone is not
+// confirmed. So does a repeated write, because a node that was not read may have executed it.
 func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Result, skipped bool) {
 	found := r.found.merged
 	if bug.On(bug.SkipByOwnCopy) {
@@ -158,7 +158,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 		return core.NotExecuted(code), true
 	}
 	isRepeated := r.repeat() != core.NoRepeat && !bug.On(bug.SkipRepeated)
-	if isRepeated || types.HasContent(found, false) {
+	if isRepeated || types.HasContent(found, false) || !r.readConfirms(found) {
 		return result, false
 	}
 	result = t.Result(core.CodeNotFound, core.NotWritten)
@@ -188,6 +188,7 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
 	}
 	result := t.Result(core.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock
+	result.Unconfirmed = r.reportsUnconfirmed() && !r.readConfirms(merged)
 	if r.Options.Typed {
 		return result
 	}

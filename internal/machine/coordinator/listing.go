@@ -20,10 +20,13 @@ type listing struct {
 	options core.ListOptions
 	// layout names the layout by which votes are counted.
 	layout ring.Name
-	// own is this node's answer until it is durable and merged.
-	own *core.Page
+	// own is this node's answer, or nil. It is merged once it is durable, and ownMerged is set then.
+	own       *core.Page
+	ownMerged bool
 	// merged is the merge of all answers so far, or nil.
 	merged *core.Page
+	// pages has the answers of other owners; see notePage.
+	pages []ownerPage
 
 	// Root and built identify this node's replicas when it read its answer. Owners with the same ones do not
 	// send theirs.
@@ -37,7 +40,10 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	at := c.view.ReadLayout()
 	r.calls.policy = policy{retries: true}
 	r.countVotesAs(quorum.Read)
-	l.layout, l.own, l.merged, l.root = at.Name(), nil, nil, core.TreeHash{}
+	if r.reportsUnconfirmed() && c.config.MinW == 0 { // fewer than W answers would confirm nothing
+		r.rule.Chosen = max(r.rule.Need(at), r.writeQuorum(at))
+	}
+	l.layout, l.own, l.merged, l.pages, l.root = at.Name(), nil, nil, nil, core.TreeHash{}
 	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
 	r.calls.release(out)
 	if r.Options.R > at.OwnerCount() {
@@ -95,7 +101,7 @@ func (l *listing) readOwn(hints bool, out *core.Out) {
 		r.own.State = quorum.Failed
 		return
 	}
-	l.own = &page
+	l.own, l.ownMerged = &page, false
 	r.awaitOwn(batch)
 }
 
@@ -107,12 +113,12 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	if !ok {
 		return then(wait)
 	}
-	valid := false
+	valid, page := false, &reply.Page
 	switch root, built := r.c.local.Content(r.partition); {
 	case !reply.Same:
-		valid = l.fits(&reply.Page) && l.merge(&reply.Page)
+		valid = l.fits(page) && l.merge(page)
 	case root == l.root && built == l.built && root != (core.TreeHash{}):
-		valid = l.mergeOwn()
+		valid, page = l.mergeOwn(), l.own
 	default: // this node may have lost a part of what it had, or has more
 		l.root = core.TreeHash{}
 		r.ask(now, p, out)
@@ -121,6 +127,7 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	p.State, p.Unfilled = quorum.Failed, reply.Unfilled
 	if valid {
 		p.State = quorum.Done
+		l.notePage(p, page)
 		r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster
 	}
 	return then(settle)
@@ -129,9 +136,11 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 // mergeOwn merges this node's answer, unless that was done. It reports whether the answer is consistent with
 // the others.
 func (l *listing) mergeOwn() bool {
-	own := l.own
-	l.own = nil
-	return own == nil || l.merge(own)
+	if l.own == nil || l.ownMerged {
+		return true
+	}
+	l.ownMerged = true
+	return l.merge(l.own)
 }
 
 // merge adds an answer. It reports whether the answer is consistent with the others.
@@ -188,7 +197,7 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 // end answers the client.
 func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 	if result.Code == core.CodeOK {
-		result.Page = l.merged
+		result.Page, result.UnconfirmedItems = l.merged, l.unconfirmed()
 	}
 	if q := l.r.quorumPage; q != nil && result.Page != nil {
 		q.result = result

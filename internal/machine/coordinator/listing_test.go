@@ -24,12 +24,7 @@ func newListBench(t *testing.T, nodes int) *bench {
 	return b
 }
 
-func (b *bench) agree() {
-	v := *b.Coordinator.view
-	v.Agreed = core.FormatExpiry
-	b.SetView(b.now, &v, &b.out)
-	b.collect()
-}
+func (b *bench) agree() { b.agreeOn(core.FormatExpiry) }
 
 // list lists the partition of a key.
 func (b *bench) list(p ring.Partition, after core.Key, o core.Options, l core.ListOptions) {

@@ -36,6 +36,8 @@ type request struct {
 	partition ring.Partition
 	// each is set if the request needs a quorum in each datacentre.
 	each bool
+	// addsNothing is set for a delete, and for a confirmation, which may carry a delete.
+	addsNothing bool
 	// standsIn is set if this node is no owner and can reach none, so that it writes into its hints.
 	standsIn bool
 	// minted is set once this node has stored the version of the write.
@@ -100,6 +102,7 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 	}
 	kind := c.quorumKind(r.Options.Quorum)
 	r.rule.Sloppy, r.each = kind == core.QuorumSloppy, kind == core.QuorumEach
+	r.addsNothing = r.Op == core.OpDelete || r.Update.IsTransaction() && len(r.Update.Transaction.Steps) == 0
 	r.Options.Overwrite = r.Options.Overwrite || r.Op == core.OpUpdate
 	if r.Options.WriteID.IsZero() {
 		r.Options.WriteID = c.drawWriteID()

@@ -59,6 +59,10 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"context-of-another", bug.CombineAnyContext, contextOfAnother},
 		{"delete-missed", bug.SkipByOwnCopy, deleteMissed},
 		{"delete-repeated", bug.SkipRepeated, deleteRepeated},
+		{"delete-retried", bug.TrustUnconfirmed, deleteRetried},
+		{"read-unconfirmed", bug.TrustUnconfirmed, readUnconfirmed},
+		{"list-unconfirmed", bug.TrustUnconfirmed, listUnconfirmed},
+		{"large-difference", bug.DifferenceWithoutDigest, largeDifference},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			bug.Set(s.bug)

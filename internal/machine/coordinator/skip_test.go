@@ -19,6 +19,7 @@ func (b *bench) deleteIfExists(repeat core.Repeat, found version.Siblings) (writ
 func TestDeleteOfAMissingKeyWritesNothing(t *testing.T) {
 	for name, found := range map[string]version.Siblings{"missing": {}, "deleted": versionOf("b", 1, version.Clock{}, true)} {
 		b := newBench(t, "a", 3)
+		b.keep(found)
 		writes := b.deleteIfExists(core.NoRepeat, found) + len(b.out.Writes)
 		if r := b.result(); writes > 0 || r.Code != core.CodeNotFound || r.Outcome != core.NotWritten || !r.Context.Equal(found.Clock) {
 			t.Errorf("%s: %d writes and %+v", name, writes, r)
@@ -34,10 +35,10 @@ func deleteMissed(t *testing.T) string {
 	return ""
 }
 
-// deleteRepeated is the scenario delete-repeated: B has executed the delete, and nobody else has its tombstone.
+// deleteRepeated is the scenario delete-repeated: another owner has executed the delete, and the read finds nothing.
 func deleteRepeated(t *testing.T) string {
-	if newBench(t, "a", 3).deleteIfExists(core.RepeatUnanswered, versionOf("b", 1, version.Clock{}, true)) == 0 {
-		return "the client is told that the key is missing, and one node has the tombstone"
+	if newBench(t, "a", 3).deleteIfExists(core.RepeatUnanswered, version.Siblings{}) == 0 {
+		return "the client is told that nothing was written, and one node has a tombstone"
 	}
 	return ""
 }

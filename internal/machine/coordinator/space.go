@@ -29,17 +29,17 @@ func (c *Coordinator) expireFull(now core.Now) {
 	maps.DeleteFunc(c.full, func(_ id.Node, until time.Duration) bool { return until <= now.Mono })
 }
 
-// lacksSpace reports whether a peer is not asked to store the write. A delete goes everywhere, since it
-// may free space.
+// lacksSpace reports whether a peer is not asked to store the write. A write that adds nothing goes everywhere,
+// since it may free space.
 func (r *request) lacksSpace(n id.Node) bool {
-	return r.Op != core.OpDelete && r.c.full[n] != 0
+	return !r.addsNothing && r.c.full[n] != 0
 }
 
 // mayFit reports whether enough nodes may have space for the write to meet its quorum in every live
 // layout. Otherwise it is refused before anything is stored.
 func (r *request) mayFit() bool {
 	c := r.c
-	if len(c.full) == 0 || r.Op == core.OpDelete {
+	if len(c.full) == 0 || r.addsNothing {
 		return true
 	}
 	for _, l := range c.view.Layouts.Live {

@@ -104,7 +104,7 @@ func (k *largeKey) steps(b *testing.B) []largeStep {
 		return set
 	}
 	apply := func(w core.LocalWrite) func(*Replica, *core.Out) {
-		set := sent(full, w)
+		_, set := sent(full, w).Since(full.set).Encode(nil)
 		return func(r *Replica, out *core.Out) {
 			if _, why := r.Apply(key, set, out); why != 0 {
 				b.Fatal(why)

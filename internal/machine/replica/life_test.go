@@ -65,6 +65,9 @@ func (o *owner) do(w core.LocalWrite) version.Siblings {
 		o.t.Fatal(res.Code)
 	}
 	o.commit()
+	if res.Set.Size() > 4<<10 && !res.Delta.IsEmpty() { // as without core.FormatDifferences
+		return res.Delta
+	}
 	return res.Set
 }
 
@@ -378,7 +381,7 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 // Of a large set other owners get only what has changed. But they may have dropped its data at an earlier end.
 func TestEndIsSentWithTheWholeKey(t *testing.T) {
 	a, b := twoOwners(t)
-	long := strings.Repeat("m", WholeSetBytes/2)
+	long := strings.Repeat("m", 2<<10)
 	for _, member := range []string{long, long[1:], long[2:]} {
 		a.sadd(member)
 	}

@@ -23,7 +23,7 @@ func (r *Replica) MintNew(w core.LocalWrite) (version.Siblings, core.Code) {
 }
 
 // applyWrite returns the record after a write, without checking any limit, and the
-// result for the coordinator. It has no batch yet, and only the changed part of the set.
+// result for the coordinator. It has no set and no batch yet.
 func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalResult) {
 	context := w.Context
 	if w.Overwrite {
@@ -77,7 +77,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if invariant.Checking() {
 		checkMinted(&w, set, dot, seen)
 	}
-	return rec, core.LocalResult{Code: core.CodeOK, Set: set, Context: seen, Previous: known}
+	return rec, core.LocalResult{Code: core.CodeOK, Context: seen, Previous: known}
 }
 
 // checkMinted asserts the rules for contexts. set is the result of w, dot its first version, and seen the context that
@@ -120,7 +120,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	}
 	r.eviction.evictions.ByWrites += uint64(result.Evicted)
 	rec.epoch, rec.set = actor.Epoch, result.Set
-	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
+	return rec, core.LocalResult{Code: core.CodeOK, Delta: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }
 
 // mint adds a version to a set, as Siblings.Put does. The rest are seeded bugs.

@@ -253,18 +253,9 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return core.LocalResult{Code: core.CodeStorageFull}
 	}
 	r.putEncoded(dataKey, before, rec, value, out)
-	result.Batch = r.pendingBatch()
-	// Other owners may miss what an update without an effect has found.
-	result.Partial = w.Update != nil && !result.Set.IsEmpty() && rec.set.Size() > WholeSetBytes
-	if !result.Partial {
-		result.Set = rec.set
-	}
+	result.Set, result.Batch = rec.set, r.pendingBatch()
 	return result
 }
-
-// WholeSetBytes is the size up to which a set or map is replicated as a whole after a change. This repairs what
-// the others have missed. Of larger ones, only the change is sent.
-const WholeSetBytes = 4 << 10
 
 // detectLostData reports whether a clock from outside has a higher counter of the
 // record's actor than this node has minted. Then the disk has lost data. It counts this

@@ -22,7 +22,7 @@ func members(from, to int) (changes []types.Change) {
 	return changes
 }
 
-// One more member of a large set does not send the whole set to the other owners, and they end with the same set.
+// The delta of one more member of a large set is small, and other owners that merge it end with the same set.
 func TestLargeSetsSendChanges(t *testing.T) {
 	h := newHarness(t)
 	all := h.change(types.Set, members(0, 1000)...)
@@ -30,11 +30,11 @@ func TestLargeSetsSendChanges(t *testing.T) {
 	others := all.Set
 	for i := range 3 {
 		r := h.change(types.Set, members(1000+i, 1001+i)...)
-		if r.Code != core.CodeOK || r.Number != 1 || r.Set.Size() > 200 {
-			t.Fatalf("%s, %d members, %d bytes to send", r.Code, r.Number, r.Set.Size())
+		if r.Code != core.CodeOK || r.Number != 1 || r.Delta.Size() > 200 {
+			t.Fatalf("%s, %d members, %d bytes to send", r.Code, r.Number, r.Delta.Size())
 		}
 		var err error
-		if others, err = version.Merge(others, r.Set); err != nil {
+		if others, err = version.Merge(others, r.Delta); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -559,6 +559,10 @@ const (
 	DifferenceUnchecked Bug = "difference-unchecked"
 	// SkipByOwnCopy: a write with IfExists is skipped if the coordinator's own replica lacks the key.
 	SkipByOwnCopy Bug = "skip-by-own-copy"
+	// TrustUnconfirmed: a write that has nothing to do is answered, although fewer than W nodes store what it has found.
+	TrustUnconfirmed Bug = "trust-unconfirmed"
+	// DifferenceWithoutDigest: the change of a large key is sent without the digest of the whole set.
+	DifferenceWithoutDigest Bug = "difference-without-digest"
 	// SkipRepeated: a repeated write with IfExists is skipped, although its first execution may have deleted the key.
 	SkipRepeated Bug = "skip-repeated"
 	// CombineAnySign: increments and decrements are combined, so that their sum hides an overflow.

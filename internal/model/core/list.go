@@ -148,6 +148,14 @@ func (o *ListOptions) MergePages(a, b *Page) (*Page, error) {
 	return out, nil
 }
 
+// SetOf returns the set of a key in a page. It is empty if the page lacks the key.
+func (o *ListOptions) SetOf(p *Page, key Key) version.Siblings {
+	if items := o.upTo(p.Items, key); len(items) > 0 && items[len(items)-1].Key.Equal(key) {
+		return items[len(items)-1].Set
+	}
+	return version.Siblings{}
+}
+
 // upTo returns the items whose keys are not after last.
 func (o *ListOptions) upTo(items []Item, last Key) []Item {
 	n, found := slices.BinarySearchFunc(items, last, func(it Item, key Key) int { return o.compare(it.Key, key) })

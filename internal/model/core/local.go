@@ -81,11 +81,11 @@ type LocalResult struct {
 	// CodeSetTooLarge, CodeClockTooLong, CodeStorageFull, CodeStopped, or CodeOverloaded if
 	// the hints are full.
 	Code Code
-	// Set is what the coordinator replicates: the replica's sibling set after the write, or only the changed part
-	// of a large set or map.
+	// Set is the replica's sibling set after the write.
 	Set version.Siblings
-	// Partial is set if Set has only the changed part.
-	Partial bool
+	// Delta is that of an Update, as in types.Result. It is empty if other owners need the whole set. It is sent only while the
+	// members have not agreed on FormatDifferences.
+	Delta version.Siblings
 	// Number is the result of an Update.
 	Number int64
 	// Found is as in Result.

@@ -69,8 +69,12 @@ type Options struct {
 	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set. An OpUpdate
 	// returns the key as it was before the change.
 	Previous bool
-	// IfExists has a write that reads a quorum end with CodeNotFound if it finds nothing but tombstones. Older releases ignore it.
+	// IfExists has a write that reads a quorum end with CodeNotFound if it finds nothing but tombstones, and W owners
+	// store these. Older releases ignore it.
 	IfExists bool
+	// ForWrite says that a write may end with what this get, list or range finds. The result then says what W owners are not known
+	// to store, and the caller sends a Confirmation for each such key that it does not write. Only the coordinator uses it.
+	ForWrite bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool

@@ -71,6 +71,12 @@ func (q *Request) Collection() Collection {
 	return q.Key.Collection()
 }
 
+// Confirmation returns a write that changes nothing. It succeeds when W nodes store a state of the key that covers what a read has
+// found. It is a transaction without steps, so it needs FormatRounds.
+func Confirmation(key Key, found version.Clock) *Request {
+	return &Request{Op: OpUpdate, Key: key, Update: &types.Update{Transaction: &types.Transaction{}}, Context: found, HasContext: true}
+}
+
 // Size returns the bytes that a write has beside its key and context.
 func (q *Request) Size() int {
 	if q.Guarded != nil {
@@ -180,6 +186,10 @@ type Result struct {
 	Events *Events
 	// Page is the result of OpList and OpRange. After an OpRestoreSlice that has failed, it has the sets that were sent.
 	Page *Page
+	// Unconfirmed is set after a get with Options.ForWrite, unless W owners have answered with all that it has found.
+	// UnconfirmedItems has the items of Page for which that is so.
+	Unconfirmed      bool
+	UnconfirmedItems []Item
 	// Number is the result of OpUpdate; see types.Result.
 	Number int64
 	// Found is what a transaction has found before its first step, with CodeOK or CodeConditionFailed. It is nil if the key was

@@ -54,7 +54,10 @@ type Update struct {
 
 // Counts reports whether the update would have another result if it were executed twice.
 func (u *Update) Counts() bool {
-	return u.IsTransaction() || slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
+	if u.IsTransaction() {
+		return len(u.Transaction.Steps) > 0
+	}
+	return slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
 }
 
 // IsEnd reports whether the update only sets when the key ends.

@@ -85,6 +85,9 @@ func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeo
 	var page rules.RowsPage
 	var r core.Result
 	options, err := optionsOf(m)
+	if m.ConfirmDeletes {
+		options.ForWrite, options.W = true, int(m.W)
+	}
 	if err == nil {
 		page, r, err = rules.ReadRange(ctx, s.Backend, s.Limits, rules.RangeQuery{
 			Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Reverse: m.Reverse, Limit: int(m.Limit),

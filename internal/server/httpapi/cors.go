@@ -6,7 +6,8 @@ const (
 	corsMethods = "GET, HEAD, PUT, POST, DELETE"
 	// corsRequestHeaders are those that a page may send, and corsResponseHeaders those that it may read.
 	corsRequestHeaders = "Authorization, Content-Type, Traceparent, Tracestate, " + headerIfMatch + ", " + headerIfNoneMatch + ", " +
-		HeaderContext + ", " + HeaderSeen + ", " + HeaderIdempotencyKey + ", " + HeaderRequestID + ", " + headerLastEventID
+		HeaderContext + ", " + HeaderSeen + ", " + HeaderIdempotencyKey + ", " + HeaderRequestID + ", " + headerLastEventID + ", " +
+		HeaderConfirmDeletes
 	corsResponseHeaders = "Allow, Retry-After, " + headerETag + ", " + HeaderContext + ", " + HeaderAcknowledged + ", " + HeaderRequired + ", " +
 		HeaderQuorum + ", " + HeaderTimestamp + ", " + HeaderExpires + ", " + HeaderRequestID
 	// corsMaxAge is the time for which a browser remembers a preflight, in seconds. An origin that was removed can

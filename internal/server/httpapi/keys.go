@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
+	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -40,6 +42,7 @@ func pageParams(op core.Op, own ...string) []string {
 
 // sendKeys answers with the page of a query. refused is the error of its parser, or nil.
 func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQuery, refused error) {
+	refused = cmp.Or(refused, s.parseConfirmDeletes(&q, r.Header.Get(HeaderConfirmDeletes)))
 	if refused != nil {
 		s.fail(w, r, refusal(q.Op(), refused))
 		return
@@ -62,6 +65,18 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 	default:
 		s.writeJSON(answerByProgress(w, keysMemory), http.StatusOK, keysOf(page))
 	}
+}
+
+// parseConfirmDeletes adds the value of HeaderConfirmDeletes, which may be empty, to the query of a list.
+func (s *Server) parseConfirmDeletes(q *rules.KeysQuery, value string) (err error) {
+	q.Options.ForWrite = value != "" && q.Database == 0
+	if !q.Options.ForWrite || value == "default" {
+		return nil
+	}
+	if q.Options.W, err = strconv.Atoi(value); err != nil {
+		return rules.Invalidf("the header %s is %q; it must be a number of nodes, or default", HeaderConfirmDeletes, value)
+	}
+	return s.Limits.CheckReplicas(HeaderConfirmDeletes, q.Options.W)
 }
 
 func keysOf(page rules.KeysPage) keysJSON {

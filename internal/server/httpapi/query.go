@@ -17,6 +17,7 @@ import (
 const (
 	HeaderContext        = "Dynamo-Context"
 	HeaderSeen           = "Dynamo-Seen"
+	HeaderConfirmDeletes = "Dynamo-Confirm-Deletes"
 	HeaderIdempotencyKey = "Idempotency-Key"
 	HeaderTimestamp      = "Dynamo-Timestamp"
 	HeaderExpires        = "Dynamo-Expires"

@@ -125,10 +125,11 @@ paths:
       description: >
         Returns a page of the values, counters, sets and maps, in no order. Repeat the request with the `cursor` of each page until
         one has none, even if a page is empty. Nodes read all keys to find a prefix, so the default `timeout` is `30s`.
-      parameters: [*page, latest, r, quorum, timeout]
+      parameters: [*page, latest, r, quorum, timeout, Dynamo-Confirm-Deletes]
       responses: &keys
         <<: *clusterErrors
         200: {description: A page of keys., json: KeyPage}
+        507: StorageFull
 
   /v1/collections:
     get:
@@ -138,10 +139,11 @@ paths:
       description: >
         Returns a page of the collections that have a row, in no order. Repeat the request with the `cursor` of each page until
         one has none, even if a page is empty. The default `timeout` is `30s`.
-      parameters: [prefix, limit, cursor, r, quorum, timeout]
+      parameters: [prefix, limit, cursor, r, quorum, timeout, Dynamo-Confirm-Deletes]
       responses:
         <<: *clusterErrors
         200: {description: A page of collections., json: CollectionPage}
+        507: StorageFull
 
   /v1/collections/{collection}:
     parameters: [collection]
@@ -798,6 +800,12 @@ components:
         The context of an earlier read or write of this key. The read returns at least that state, whichever node answers, or
         fails with `stale`.
       schema: {$ref: '#/components/schemas/Context'}
+    Dynamo-Confirm-Deletes:
+      in: header
+      description: >
+        For a client that deletes what is listed: the `w` of its deletes, or `default`. The list leaves out a deleted key or row
+        only when that many nodes store the delete.
+      schema: {type: string, pattern: '^(default|[1-9][0-9]*)$'}
     Idempotency-Key:
       in: header
       description: A new name for each write. Retry a put or delete with the same name. A retried increment can still count twice.

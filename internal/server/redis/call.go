@@ -136,7 +136,8 @@ func (r *request) start(q *core.Request) {
 	c := r.call
 	c.running.Add(1)
 	r.steps.Add(1)
-	q.Options.ByClock = q.Options.ByClock || q.Op == core.OpGet && c.command.flags&writes != 0
+	q.Options.ForWrite = q.Op == core.OpGet && c.command.flags&writes != 0
+	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)
 	if err != nil {
 		c.fail(refusalOf(err))
@@ -197,16 +198,27 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 		} else if !r.result.Context.Dominates(r.asked.context) {
 			c.session.forgetWrite(r.Key.Position())
 		}
-		if then := r.then; then != nil {
-			r.then = nil
-			then(r)
-		}
+		r.proceed()
 	}
 	r.endStep()
 	if c.end() {
 		return c.session
 	}
 	return nil
+}
+
+// proceed passes a result to then. If the command ends with a read that is not confirmed, its reply waits for a confirmation.
+func (r *request) proceed() {
+	unconfirmed, found := r.result.Unconfirmed, r.result.Context
+	if then := r.then; then != nil {
+		r.then = nil
+		then(r)
+	}
+	if askedAgain := r.steps.Load() > 1; unconfirmed && !askedAgain {
+		read := r.result
+		r.then = func(r *request) { r.result = read } // the reply is that of the read
+		r.again(core.Confirmation(r.Key, found))
+	}
 }
 
 // reserve reserves memory for the call, until its reply is sent. If there is not enough for an operation, the call fails

@@ -35,7 +35,7 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 			remove(r)
 		}
 	}
-	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{Typed: true}})
+	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Context: r.result.Context, HasContext: true, Options: core.Options{Typed: true}})
 }
 
 // expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later end counts.

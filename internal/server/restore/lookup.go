@@ -26,6 +26,8 @@ type target struct {
 	// stored has the versions that its key has in the cluster, without their data. It is nil if the key must
 	// be read.
 	stored *version.Siblings
+	// unconfirmed is set if W owners may not store these versions.
+	unconfirmed bool
 	// minted has its versions if a slice has failed that some owners may have stored.
 	minted version.Siblings
 }
@@ -53,10 +55,10 @@ func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func(
 			i++
 			continue
 		}
-		page := w.list(ctx, layout, records[i].Key, after, len(records)-i)
+		page, unconfirmed := w.list(ctx, layout, records[i].Key, after, len(records)-i)
 		near := covered(page, layout, records[i:min(len(records), i+max(1, most()-len(part)))])
 		dense = len(near) > 0 && len(page.Items) <= listedPerGet*len(near)
-		targets := targetsOf(near, page.Items)
+		targets := targetsOf(near, page.Items, unconfirmed)
 		part, i = append(part, targets...), i+len(near)
 		areNew := !slices.ContainsFunc(targets, func(t target) bool { return !t.stored.IsEmpty() })
 		if !dense || !areNew || len(part) >= most() || !sharePartition(layout, records, i-1, i) {
@@ -72,17 +74,17 @@ func sharePartition(layout *ring.Layout, records []backup.Record, i, j int) bool
 }
 
 // list lists the keys behind after in the partition of a key, to look up n records. The page is empty if that fails.
-func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.Key, n int) *core.Page {
+func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.Key, n int) (page *core.Page, unconfirmed []core.Item) {
 	span := core.Range{After: after}
 	span.First, span.Last = layout.Range(layout.At(key.Position()))
 	result := w.Backend.Do(ctx, &core.Request{
-		Op: core.OpList, Range: &span,
+		Op: core.OpList, Range: &span, Options: core.Options{ForWrite: !w.DryRun},
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)
 	if result.Code != core.CodeOK {
-		return &core.Page{Through: after}
+		return &core.Page{Through: after}, nil
 	}
-	return result.Page
+	return result.Page, result.UnconfirmedItems
 }
 
 // covered returns the first records, as far as the page says what their keys have.
@@ -96,13 +98,14 @@ func covered(page *core.Page, layout *ring.Layout, records []backup.Record) []ba
 }
 
 // targetsOf returns records with what the items of a page have of their keys.
-func targetsOf(records []backup.Record, items []core.Item) []target {
+func targetsOf(records []backup.Record, items, unconfirmed []core.Item) []target {
 	targets, nothing := make([]target, len(records)), new(version.Siblings)
 	for i := range records {
 		targets[i] = target{Record: &records[i], stored: nothing}
 		for ; len(items) > 0 && items[0].Key.Compare(records[i].Key) <= 0; items = items[1:] {
 			if items[0].Key.Equal(records[i].Key) {
 				targets[i].stored = &items[0].Set
+				targets[i].unconfirmed = slices.ContainsFunc(unconfirmed, func(it core.Item) bool { return it.Key.Equal(records[i].Key) })
 			}
 		}
 	}

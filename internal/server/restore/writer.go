@@ -161,15 +161,19 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	stored := r.stored
 	if stored == nil || w.Replace && differs(r.Record, stored, now) { // its data is needed
 		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
-		get := &core.Request{Op: core.OpGet, Key: r.Key, Background: true, Options: core.Options{R: w.Backend.Status().Quorums.R, Typed: true}}
+		options := core.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
+		get := &core.Request{Op: core.OpGet, Key: r.Key, Background: true, Options: options}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
 		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
 		}
-		stored = &found.Set
+		stored, r.unconfirmed = &found.Set, found.Unconfirmed
 	}
 	switch has := backup.RecordOf(r.Key, *stored, now); {
 	case has.Digest != 0 && (!w.Replace || has.Digest == r.Digest || sameValues(has.Values, values)):
+		if r.unconfirmed {
+			return w.confirm(ctx, r.Key, stored.Clock)
+		}
 		return present, nil
 	case w.DryRun:
 		return written, nil
@@ -180,6 +184,15 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	}
 	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, core.NotMinted(), writes)
 	return w.writeKey(ctx, r.Key, siblings, stored.Clock)
+}
+
+// confirm brings a key that is present to W nodes. An earlier restore may have failed after it had written the key to one.
+func (w *Writer) confirm(ctx context.Context, key core.Key, found version.Clock) (fate, *rules.Refused) {
+	q := core.Confirmation(key, found)
+	if f, err := fateOf(core.OpRestore, w.Backend.Do(ctx, q, w.Limits.DefaultTimeout(q))); err != nil {
+		return f, err
+	}
+	return present, nil
 }
 
 // writeKey writes siblings in place of the versions that replaced covers.

@@ -115,7 +115,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	q.Private = q.Private && !q.Collections // nodes skip the collections without the prefix
 	now := time.Now()
 	w := &walk{
-		backend: b, query: &q, layout: l, now: now.UnixNano(), wrongClock: st.Clock == core.ClockWrong,
+		backend: confirmingDeletes(b, q.Options), query: &q, layout: l, now: now.UnixNano(), wrongClock: st.Clock == core.ClockWrong,
 		until: now.Add(min(pageTime, q.Timeout/2)), deadline: now.Add(q.Timeout),
 		room: room{keys: maxPageKeys, bytes: MaxPageBytes},
 	}

@@ -89,7 +89,7 @@ func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
 		return rows, err
 	case q.Limit < 0:
 		return rows, Invalidf("limit is %d; it must be at least 1", q.Limit)
-	case q.Options.Quorum == core.QuorumEach:
+	case q.Options.Quorum == core.QuorumEach && !q.Options.ForWrite: // then it is that of the deletes
 		return rows, Invalidf("a range cannot have a quorum in each datacentre; use strict")
 	case len(q.To) > 0 && string(q.From) > string(q.To):
 		return rows, Invalidf("from is %.40q, which is above to; from is the lowest sort key, also in reverse order", q.From)
@@ -113,6 +113,7 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 	if err != nil {
 		return page, result, err
 	}
+	b = confirmingDeletes(b, q.Options)
 	timeout, limit := cmp.Or(q.Timeout, l.Timeout), min(cmp.Or(q.Limit, MaxPageRows), MaxPageRows)
 	for began, examined := time.Now(), 0; examined < maxExamined && (examined == 0 || time.Since(began) < timeout/2); {
 		// Each deleted row so far makes it likely that another one follows.

@@ -4,15 +4,10 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
-
-// maxRowDeletes limits the deletes of DeleteRows that run at once. They share syncs, and leave room for other clients.
-const maxRowDeletes = 32
 
 // Swept says how far a count or a delete of rows has come.
 type Swept struct {
@@ -32,15 +27,15 @@ func CountRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, c
 // DeleteRows is the Sweeper that deletes the rows of a range. Rows that are written meanwhile may stay.
 func DeleteRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, core.Result, error) {
 	options, outcome := q.Options, core.NotWritten
-	q.Options = forRanges(options)
+	q.Options.ForWrite = true
+	options.Overwrite = true // that works for rows of all types and sizes
 	swept, result, err := sweep(ctx, b, l, q, func(rows []Row) core.Result {
-		for some := range slices.Chunk(rows, maxRowDeletes) {
+		deletes := make([]*core.Request, len(rows))
+		for i := range rows {
 			outcome = core.Unknown
-			if r := deleteTogether(ctx, b, some, options, cmp.Or(q.Timeout, l.Timeout)); r.Code != core.CodeOK {
-				return r
-			}
+			deletes[i] = &core.Request{Op: core.OpDelete, Key: rows[i].Key, Options: options}
 		}
-		return core.Result{Code: core.CodeOK}
+		return writeAll(ctx, b, deletes, cmp.Or(q.Timeout, l.Timeout))
 	})
 	if result.Outcome = outcome; result.Code == core.CodeOK {
 		result.Outcome = core.Written
@@ -71,21 +66,4 @@ func sweep(ctx context.Context, b Backend, l Limits, q RangeQuery, take func([]R
 		}
 		q.Cursor, q.Timeout = s.Cursor, timeout-used
 	}
-}
-
-// deleteTogether deletes rows at the same time, and returns the result of a delete that has failed, if there is one. The deletes
-// overwrite, because that works for rows of all types and sizes.
-func deleteTogether(ctx context.Context, b Backend, rows []Row, options core.Options, timeout time.Duration) core.Result {
-	options.Overwrite = true
-	var running sync.WaitGroup
-	results := make([]core.Result, len(rows))
-	for i := range rows {
-		q := &core.Request{Op: core.OpDelete, Key: rows[i].Key, Options: options}
-		running.Go(func() { results[i] = b.Do(ctx, q, timeout) })
-	}
-	running.Wait()
-	if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Code != core.CodeOK }); i >= 0 {
-		return results[i]
-	}
-	return core.Result{Code: core.CodeOK}
 }

@@ -70,6 +70,8 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{3}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
+		{bug.TrustUnconfirmed, 40, []string{"durable"}, []uint64{4}},
+		{bug.DifferenceWithoutDigest, 60, []string{"durable"}, []uint64{12}},
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}

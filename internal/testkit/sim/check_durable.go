@@ -13,6 +13,7 @@ func (c durabilityChecker) observe(e event) {
 	switch e := e.(type) {
 	case answered:
 		c.checkDurable(e.by, e.attempt.operation, e.result)
+		c.checkFound(e.by, e.attempt.operation, e.result)
 	case watched:
 		c.checkDurable(e.at, &operation{key: e.key}, &core.Result{Set: e.set})
 	case written:
@@ -45,13 +46,7 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 	if r.Outcome != core.Written {
 		return
 	}
-	need := o.write.required
-	if isReduced(r) {
-		need = r.Acknowledged
-	}
-	for _, l := range p.view.Layouts.Live {
-		need = min(need, l.OwnerCount())
-	}
+	need := c.copiesNeeded(p, o, r)
 	var execution uint64 // the latest one that the answer covers
 	for _, i := range o.write.mints {
 		if r.Context.Covers(k.mints[i].dot) {
@@ -63,6 +58,41 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 		if d := k.mints[i].dot; r.Context.Covers(d) && c.countHoldersOrLost(k, d) < need {
 			c.failUnless(replaced, partOfLargeKey, "durable", "%v acknowledges write %d to %s, but %v is durable at %d nodes; W is %d",
 				p.id, o.write.number, k.key, d, c.countHoldersOrLost(k, d), need)
+		}
+	}
+}
+
+// copiesNeeded returns the number of nodes that must have what the answer to a write, or to the read before one, rests on.
+func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result) int {
+	need := c.plan.W
+	if o.write != nil {
+		need = o.write.required
+	}
+	if r.Outcome == core.Written && isReduced(r) {
+		need = r.Acknowledged
+	}
+	for _, l := range p.view.Layouts.Live {
+		need = min(need, l.OwnerCount())
+	}
+	return need
+}
+
+// checkFound checks that W nodes have all that a write has found, if its answer depends on that. It does so for a change of a
+// counter, set, map or expiry, even one without an effect, for a skipped write, and for a read with which a write may end.
+func (c durabilityChecker) checkFound(p *process, o *operation, r *core.Result) {
+	isNewCluster := c.plan.FirstFormat == 0 // older formats have no confirmations, and send parts of large keys
+	switch {
+	case o.isSkipped(r):
+	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed && isNewCluster:
+	case o.op == core.OpUpdate && r.Outcome == core.Written && (isNewCluster || len(o.write.mints) == 0):
+	default:
+		return
+	}
+	k, need := o.key, c.copiesNeeded(p, o, r)
+	for i := range k.mints {
+		if d := k.mints[i].dot; r.Context.Covers(d) && !k.forgotten.Has(i) && c.countHoldersOrLost(k, d) < need {
+			c.fail("durable", "the answer of %v to %v of %s rests on %v, which is durable at %d nodes; W is %d",
+				p.id, o.op, k.key, d, c.countHoldersOrLost(k, d), need)
 		}
 	}
 }

@@ -14,7 +14,7 @@ type transactionChecker struct{ *facts }
 
 func (c transactionChecker) observe(e event) {
 	if e, ok := e.(answered); ok {
-		if wr := e.attempt.operation.write; wr.transaction() != nil {
+		if wr := e.attempt.operation.write; wr.transaction() != nil && len(wr.transaction().Steps) > 0 {
 			c.checkConditions(wr, e.result)
 		}
 		c.checkFirstOwner(e.by, e.attempt)

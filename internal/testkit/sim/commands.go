@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
@@ -138,8 +139,22 @@ func (c *client) drawMixed(w *world) *operation {
 // after returns a command that reads first. The node continues with what next returns, unless that is nil.
 func (d *drawing) after(first *operation, next func(*core.Result) *operation) *operation {
 	first.options.R, first.r = 0, d.w.plan.R
-	first.seen, first.next, first.options.ByClock = nil, next, true
+	first.seen, first.options.ByClock, first.options.ForWrite = nil, true, true
+	first.next = func(r *core.Result) *operation {
+		if o := next(r); o != nil || !r.Unconfirmed {
+			return o
+		}
+		return d.confirmation(r.Context)
+	}
 	return first
+}
+
+// confirmation returns the core.Confirmation of what a read has found.
+func (d *drawing) confirmation(found version.Clock) *operation {
+	o := d.write(core.OpUpdate, usermodel.Write{})
+	o.write.update, o.seen = core.Confirmation(d.k.stored(), found).Update, &clientContext{clock: found}
+	d.w.report.Stats.Types.Confirmed++
+	return o
 }
 
 // ifExists returns next if a read has found something.
@@ -203,6 +218,7 @@ func (d *drawing) getLatest() *operation {
 // list reads the key as a list of keys does.
 func (d *drawing) list() *operation {
 	o := d.c.newOperation(d.w, d.k, core.OpList)
+	o.options.ForWrite = d.c.index%2 == 1 // as for a delete of a prefix or of rows
 	if o.options.Quorum == core.QuorumEach {
 		o.options.Quorum, o.strict = core.QuorumStrict, true
 	}
@@ -229,9 +245,15 @@ func (o *operation) listed(r *core.Result) {
 	}
 	for _, item := range r.Page.Items {
 		if string(item.Key.Bytes()) == string(o.key.key) {
-			r.Set, r.Context = item.Set, item.Set.Clock
+			takeItem(r, item)
 		}
 	}
+}
+
+// takeItem gives the result of a list or range what a get of one item would return.
+func takeItem(r *core.Result, item core.Item) {
+	r.Set, r.Context = item.Set, item.Set.Clock
+	r.Unconfirmed = slices.ContainsFunc(r.UnconfirmedItems, func(it core.Item) bool { return it.Key.Equal(item.Key) })
 }
 
 // write returns a write with a change.

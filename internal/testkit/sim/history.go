@@ -231,6 +231,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 			h.report.Stats.Dropped++
 		}
 		if at, ok := k.At(v.Dot); !ok {
+			k.notePartial(l.view.Agreed, set)
 			h.noteMint(p, k, &set, v)
 			if hint {
 				h.report.Stats.Hints.Minted++
@@ -318,7 +319,6 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		m.beside, _ = k.CoveredBy(set.Clock)
 	case wr.update != nil:
 		past = k.replacedByUpdate(set, &m)
-		k.partial = k.partial || set.Size() > replica.WholeSetBytes
 	case wr.overwrite:
 		past = k.replacedBy(set)
 	case wr.context != nil:

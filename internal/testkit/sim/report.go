@@ -287,7 +287,8 @@ func (s *Stats) String() string {
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
 	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history, %d answers with the model",
 		s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked, s.Types.Modelled)
-	line("shortcuts", "%d writes skipped for a missing key; %d differences sent, %d of them refused", s.Types.Skipped, s.Types.Differences, s.Types.Differed)
+	line("shortcuts", "%d writes skipped for a missing key; %d reads confirmed; %d differences sent, %d of them refused",
+		s.Types.Skipped, s.Types.Confirmed, s.Types.Differences, s.Types.Differed)
 	line("admission", "%d times that background work waited for a slot, %d views with fewer slots than the maximum", s.SlotWaits, s.Throttled)
 	faults := make(map[string]uint64)
 	for k, n := range s.Faults {

@@ -104,7 +104,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		all = append(all, a)
 	}
 	all[0].slice = all
-	watches := r.Op == core.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0
+	watches := r.Op == core.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0 && !like.options.ForWrite
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
@@ -176,7 +176,7 @@ func (w *workload) takeRow(p *process, k *keyHistory, rows *core.RowRange, page 
 		return
 	}
 	if i := slices.IndexFunc(page.Items, func(it core.Item) bool { return it.Key.Equal(k.row) }); i >= 0 {
-		r.Set, r.Context = page.Items[i].Set, page.Items[i].Set.Clock
+		takeItem(r, page.Items[i])
 	}
 	if k.isTyped() || k.mixed != nil {
 		return

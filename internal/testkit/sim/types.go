@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -26,7 +27,7 @@ import (
 // maxIncrement limits the increments, so that no sum of a run overflows.
 const maxIncrement = 1 << 40
 
-// largeField is the size of the fields of large sets and maps, which soon exceed replica.WholeSetBytes.
+// largeField is the size of the fields of large sets and maps, which soon exceed coordinator.LargeSetBytes.
 const largeField = 2 << 10
 
 // TypeStats counts what happened to counters, sets and maps.
@@ -38,6 +39,7 @@ type TypeStats struct {
 	Checked    uint64 // sibling sets that were compared with the history
 
 	Skipped     uint64 // deletes and new expiries that have found no key
+	Confirmed   uint64 // confirmations of what a command has read
 	Differences uint64 // messages with only the difference that a write has made
 	Differed    uint64 // refusals of these
 }
@@ -61,6 +63,11 @@ func (p *Plan) typeOf(key int) types.Type {
 }
 
 func (k *keyHistory) isTyped() bool { return k.typ != types.None }
+
+// notePartial notes that owners may get only the changed part of a set in which a node has minted a version.
+func (k *keyHistory) notePartial(agreed core.Format, set version.Siblings) {
+	k.partial = k.partial || k.isTyped() && agreed < core.FormatDifferences && set.Size() > coordinator.LargeSetBytes
+}
 
 // drawTyped chooses the next operation on a counter, set or map.
 func (c *client) drawTyped(w *world) *operation {

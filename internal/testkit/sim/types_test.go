@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -121,12 +121,13 @@ func TestLatePutReplacesAnIncrement(t *testing.T) {
 
 // getPartly reads a counter from an owner that has missed the second of three increments, and got only the changes of the
 // third one. Before that, the counter grows to more than size bytes, because n2 restarts often.
-func (s *story) getPartly(size int) {
+func (s *story) getPartly(agreed core.Format, size int) {
 	s.t.Helper()
 	set, start := version.Siblings{}, uint64(1)
 	for ; set.Size() <= size; start++ {
 		set = s.addAt("n2", start, set).Set
 	}
+	s.k.notePartial(agreed, set)
 	first := s.add(set)
 	third := s.addAt("n2", start, s.add(first))
 	got, err := version.Merge(first, third.Delta)
@@ -140,13 +141,16 @@ func (s *story) getPartly(size int) {
 
 func TestPartOfSmallCounter(t *testing.T) {
 	s := newCounterStory(t)
-	s.getPartly(0)
+	s.getPartly(core.FormatRows, 0)
 	s.expect("false sibling")
 }
 
-// Owners get only the changes of a large counter, so one of them may show a later change without an earlier one.
+// With an older format, owners get only the changes of a large counter, so one of them may show a later change without an earlier one.
 func TestPartOfLargeCounter(t *testing.T) {
 	s := newCounterStory(t)
-	s.getPartly(replica.WholeSetBytes)
+	s.getPartly(core.FormatRows, coordinator.LargeSetBytes)
 	s.expect()
+	s = newCounterStory(t)
+	s.getPartly(core.FormatDifferences, coordinator.LargeSetBytes)
+	s.expect("false sibling")
 }

@@ -120,7 +120,11 @@ func (l *collectionList) run(cmd *cobra.Command) error {
 			Collections []listedCollection
 			Cursor      string
 		}
-		a, err := l.do(cmd.Context(), requestOf(cmd, http.MethodGet, collectionsPath, "", query))
+		r := requestOf(cmd, http.MethodGet, collectionsPath, "", query)
+		if l.method == http.MethodDelete {
+			confirmDeletes(cmd, r)
+		}
+		a, err := l.do(cmd.Context(), r)
 		if err != nil {
 			return err
 		}

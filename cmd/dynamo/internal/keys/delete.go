@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -94,6 +95,12 @@ func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 		return k.deleteCollections(cmd)
 	}
 	return k.reportDeleted(cmd)
+}
+
+// confirmDeletes makes a list complete the deletes that an earlier run has left on too few nodes. It is a header, because older
+// nodes refuse parameters that they do not know.
+func confirmDeletes(cmd *cobra.Command, list *nodehttp.Request) {
+	list.Header["Dynamo-Confirm-Deletes"] = cmp.Or(queryOf(cmd).Get("w"), "default")
 }
 
 // withHint adds a line to the hint of an error, unless the command was used wrongly.

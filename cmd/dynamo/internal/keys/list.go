@@ -178,6 +178,8 @@ func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
 	r := requestOf(cmd, http.MethodGet, "/v1/keys", "", query)
 	if k.guarded {
 		r.Path = nodehttp.GuardedKeysPath
+	} else if k.deletes {
+		confirmDeletes(cmd, r)
 	}
 	out := make(chan fetched, 1)
 	go func() {

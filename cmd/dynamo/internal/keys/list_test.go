@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,31 @@ func keysOf(t *testing.T, pages map[string]string, args ...string) (stdout, stde
 	cmd.SetErr(&errs)
 	code = cli.Report(&errs, cmd.ExecuteContext(t.Context()))
 	return out.String(), strings.ReplaceAll(errs.String(), srv.Listener.Addr().String(), "ADDR"), code
+}
+
+// Only a delete asks its lists to confirm earlier deletes.
+func TestListsOfADeleteConfirmDeletes(t *testing.T) {
+	for command, want := range map[string][]string{
+		"keys p":                                {""},
+		"delete --prefix p":                     {"default", ""}, // the collections are only counted
+		"delete --prefix p --collections --w 3": {"3", "3"},
+	} {
+		var got []string
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			got = append(got, r.Header.Get("Dynamo-Confirm-Deletes"))
+			if _, err := io.WriteString(w, `{"keys":[],"collections":[]}`); err != nil {
+				t.Error(err)
+			}
+		}))
+		cmd := newRoot()
+		cmd.SetArgs(append(strings.Fields(command), "--addr", srv.Listener.Addr().String()))
+		cmd.SetOut(io.Discard)
+		err := cmd.ExecuteContext(t.Context())
+		srv.Close()
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("dynamo %s sends the headers %q, and ends with %v; want %q", command, got, err, want)
+		}
+	}
 }
 
 // A list that ends too early says how to go on, behind the last page that was printed.

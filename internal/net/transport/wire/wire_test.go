@@ -55,6 +55,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		e := sampleEnvelope(t, m)
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
+			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it

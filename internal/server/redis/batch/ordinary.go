@@ -3,6 +3,7 @@ package batch
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -29,6 +30,8 @@ const ErrReplyLost = "ERR the command was executed, but the node cannot send its
 type Ordinary struct {
 	backlog
 	known *types.Snapshot // what the latest request has found; nil: the key must be read
+	// unconfirmed is set if W nodes may not store what the latest read has found. A script then needs a write, even without steps.
+	unconfirmed bool
 
 	sent    *types.Transaction // of the latest request; nil: it was a read
 	sentFor int                // the number of jobs at the front that this request serves
@@ -43,6 +46,11 @@ func NewOrdinary(l Limits, key core.Key, random *rand.Rand) *Ordinary {
 
 // readsFirst reports whether a job of database 0 needs the key before it can run.
 func (j *Job) readsFirst() bool { return j.Branches || j.ReadOnly }
+
+// mayWrite reports whether one of the jobs is not read-only.
+func mayWrite(jobs []*Job) bool {
+	return slices.ContainsFunc(jobs, func(j *Job) bool { return !j.ReadOnly })
+}
 
 // Next is as Queue.Next.
 func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
@@ -60,12 +68,12 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		case n == 0:
 			q.jobs[0].reply = onekey.TooManyWrites()
 			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
-		case readsFirst && len(steps) == 0 && q.fresh > 0:
+		case readsFirst && len(steps) == 0 && q.fresh > 0 && (!q.unconfirmed || !mayWrite(q.jobs[:n])):
 			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(core.CodeOK)}); q.fresh == 0 {
 				q.known = nil
 			}
 		case q.isLate(now):
-		case readsFirst: // also without steps: what a failed write has found may not be durable
+		case readsFirst: // also without steps: W nodes may not store what a read or a failed write has found
 			return q.send(now, n, &types.Transaction{Steps: steps, Expected: q.known.Digest(), Waited: now.Mono - q.jobs[0].Arrived})
 		default:
 			return q.send(now, n, &types.Transaction{Steps: steps})
@@ -112,7 +120,7 @@ func (q *Ordinary) newEnv() onekey.Env {
 // send returns the request for the first n jobs: a transaction, or a read if t is nil.
 func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Request, time.Duration) {
 	q.sent, q.sentFor = t, n
-	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true}}
+	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true, ForWrite: true}}
 	if t != nil {
 		r = &core.Request{Op: core.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
 	}
@@ -137,6 +145,7 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 		return q.finishWrite(now, r)
 	case r.Code == core.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
+		q.unconfirmed = r.Unconfirmed
 	default:
 		return q.failRead(now, q.sentFor, r)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -22,6 +23,10 @@ func TestOrdinary(t *testing.T) {
 	read, written := exchange{-1, core.Result{Code: core.CodeOK}}, core.Result{Code: core.CodeOK, Outcome: core.Written, Found: five}
 	changed := core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Found: five}
 	unknown, tooLarge := core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.NotExecuted(core.CodeSetTooLarge)
+	exists := func(unconfirmed bool) exchange {
+		set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("5")})
+		return exchange{-1, core.Result{Code: core.CodeOK, Set: set, Found: five, Unconfirmed: unconfirmed}}
+	}
 	incr, script := parse("incr k"), parse("incr k")
 	script.Branches = true
 	script.Apply = func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
@@ -40,6 +45,10 @@ func TestOrdinary(t *testing.T) {
 		"no snapshot":                  {incr, []exchange{{2, core.Result{Code: core.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
 		"no retry after unknown":       {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
 		"a pending write is confirmed": {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},
+		"a read is enough":             {script, []exchange{exists(false)}, []string{"exists", "exists"}},
+		"a read is confirmed":          {script, []exchange{exists(true), {0, written}}, []string{"exists", "exists"}},
+		"a confirmation fails":         {script, []exchange{exists(true), {0, unknown}}, []string{"timeout", "timeout"}},
+		"a get needs no confirmation":  {parse("get k"), []exchange{exists(true)}, []string{"5", "5"}},
 		"the key is reserved":          {script, []exchange{read, {1, core.NotExecuted(core.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,6 +67,9 @@ func TestOrdinary(t *testing.T) {
 				if q.Finish(core.Now{}, x.result); x.result.Found != nil {
 					expected = x.result.Found
 				}
+			}
+			if r, _ := q.Next(func() core.Now { return core.Now{} }); r != nil {
+				t.Errorf("a further request is %+v", r)
 			}
 			if !slices.Equal(got, tt.want) {
 				t.Errorf("the results are %q, want %q", got, tt.want)

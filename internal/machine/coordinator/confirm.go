@@ -1,0 +1,101 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// A write may find that it has nothing to do, because an earlier attempt has reached one node before it failed. Its client
+// relies on the answer all the same. So a write ends after its read only if the state that it has found is confirmed: the answers
+// show that W owners store it. Otherwise the write goes on, or its server sends a core.Confirmation.
+
+// isConfirmed reports whether the owners that store a set would be a write quorum in each live layout. answerOf returns the
+// durable answer of an owner, which is empty if there is none. Fallbacks do not count, because their hints may be for the
+// owners that have answered.
+func (r *request) isConfirmed(set version.Siblings, answerOf func(owner id.Node) version.Siblings) bool {
+	if set.IsEmpty() || bug.On(bug.TrustUnconfirmed) {
+		return true
+	}
+	lacksQuorum := func(l *ring.Layout) bool {
+		missing := r.writeQuorum(l)
+		for _, owner := range l.Owners(r.partition) {
+			if answerOf(owner).Covers(set) {
+				missing--
+			}
+		}
+		return missing > 0
+	}
+	lacksInOtherSite := r.each && slices.ContainsFunc(r.layouts(), lacksQuorum)
+	return !lacksInOtherSite && !slices.ContainsFunc(r.c.view.Layouts.Live, lacksQuorum)
+}
+
+// writeQuorum returns the W of the request in a layout.
+func (r *request) writeQuorum(l *ring.Layout) int {
+	rule := quorum.Rule{Kind: quorum.Write, W: r.c.config.W, Chosen: r.Options.W}
+	return rule.Need(l)
+}
+
+// reportsUnconfirmed reports whether the result of a read says what is not confirmed. Older members cannot execute a confirmation.
+func (r *request) reportsUnconfirmed() bool {
+	return r.Options.ForWrite && r.c.view.Agreed >= core.FormatRounds
+}
+
+// readConfirms reports whether the answers to the read of a key confirm a set.
+func (r *request) readConfirms(set version.Siblings) bool {
+	return r.isConfirmed(set, func(owner id.Node) (answer version.Siblings) {
+		switch {
+		case r.stateOf(owner) != quorum.Done:
+			return answer
+		case owner != r.own.Node:
+			return r.calls.owner(owner).answer
+		case r.ownsRead():
+			return r.found.own
+		}
+		return answer
+	})
+}
+
+// ownerPage is the answer of an owner to a list.
+type ownerPage struct {
+	owner id.Node
+	page  *core.Page
+}
+
+// notePage keeps the answer of a peer that is an owner, if the result must say what is not confirmed.
+func (l *listing) notePage(p *peer, page *core.Page) {
+	if l.r.reportsUnconfirmed() && p.For == "" {
+		l.pages = append(l.pages, ownerPage{p.Node, page})
+	}
+}
+
+// unconfirmed returns the items of the merged page that are not confirmed. A list asks no other datacentre, so it confirms
+// nothing for a write that needs a quorum in each.
+func (l *listing) unconfirmed() (items []core.Item) {
+	r := l.r
+	switch {
+	case !r.reportsUnconfirmed() || l.merged == nil:
+		return nil
+	case r.c.quorumKind(r.Options.Quorum) == core.QuorumEach:
+		return l.merged.Items
+	case r.ownsRead() && r.own.State == quorum.Done:
+		l.pages = append(l.pages, ownerPage{r.own.Node, l.own})
+	}
+	for _, it := range l.merged.Items {
+		answerOf := func(owner id.Node) (answer version.Siblings) {
+			if i := slices.IndexFunc(l.pages, func(p ownerPage) bool { return p.owner == owner }); i >= 0 {
+				answer = l.options.SetOf(l.pages[i].page, it.Key)
+			}
+			return answer
+		}
+		if !r.isConfirmed(it.Set, answerOf) {
+			items = append(items, it)
+		}
+	}
+	return items
+}

@@ -1,0 +1,69 @@
+package redis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// A command that finds nothing to do is answered only when W nodes store what it has read.
+func TestCommandWithoutAWriteConfirmsItsRead(t *testing.T) {
+	missing, lasting, expiring := core.Result{Code: core.CodeNotFound}, withValue("v", 0), withValue("v", now()+int64(time.Hour))
+	for command, c := range map[string]struct {
+		read  core.Result
+		reply string
+	}{
+		"GETDEL k":        {missing, "$-1"},
+		"EXPIRE k -1":     {missing, ":0"},
+		"RENAME k new":    {missing, "-ERR no such key"},
+		"PERSIST k":       {lasting, ":0"},
+		"GETEX k PERSIST": {lasting, "v"},
+		"EXPIRE k 10 NX":  {expiring, ":0"},
+	} {
+		t.Run(command, func(t *testing.T) {
+			withStepper(t, func(b *stepper) {
+				b.send(command)
+				b.answer("get k", c.read)
+				b.wantReply(c.reply)
+
+				c.read.Unconfirmed = true
+				b.send(command)
+				b.answer("get k", c.read)
+				b.answer("update k", core.Result{Code: core.CodeOK, Outcome: core.Written})
+				b.wantReply(c.reply)
+
+				b.send(command)
+				b.answer("get k", c.read)
+				b.answer("update k", core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
+				b.wantReply("-ERR timeout")
+			})
+		})
+	}
+}
+
+func TestOnlyReadsOfWritesAreConfirmed(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		for command, want := range map[string]bool{"GET k": false, "GETDEL k": true} {
+			b.send(command)
+			q := <-b.waiting
+			if q.Options.ForWrite != want {
+				t.Errorf("%s reads with %+v", command, q.Options)
+			}
+			b.waiting <- q
+			b.answer("get k", core.Result{Code: core.CodeNotFound})
+			b.wantReply("$-1")
+		}
+	})
+}
+
+func TestCommandThatWritesNeedsNoConfirmation(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		read := withValue("v", 0)
+		read.Unconfirmed = true
+		b.send("GETDEL k")
+		b.answer("get k", read)
+		b.answer("delete k", withValue("v", 0))
+		b.wantReply("v")
+	})
+}

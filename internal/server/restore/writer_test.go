@@ -1,0 +1,49 @@
+package restore
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// loneCopy is a cluster in which one node stores a set. Each confirmation ends with a code.
+type loneCopy struct {
+	rules.Backend
+	set           version.Siblings
+	code          core.Code
+	confirmations int
+}
+
+func (*loneCopy) Status() (s core.ClusterStatus) { return s }
+
+func (b *loneCopy) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	if q.Op == core.OpGet {
+		return core.Result{Code: core.CodeOK, Set: b.set, Context: b.set.Clock, Unconfirmed: q.Options.ForWrite}
+	}
+	if q.Update.IsTransaction() && q.Context.Equal(b.set.Clock) {
+		b.confirmations++
+	}
+	return core.Result{Code: b.code}
+}
+
+// An earlier restore has failed after one node had stored the key.
+func TestKeyIsPresentOnlyOnWNodes(t *testing.T) {
+	key := core.NewKey("k")
+	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("v")})
+	record := backup.RecordOf(key, set, 0)
+	items := []core.Item{{Key: key, Set: set.Shape()}}
+	for name, r := range map[string]target{"read": {Record: &record}, "listed": targetsOf([]backup.Record{record}, items, items)[0]} {
+		for _, code := range []core.Code{core.CodeOK, core.CodeQuorum} {
+			b := &loneCopy{set: set, code: code}
+			f, err := (&Writer{Backend: b, Limits: rules.Limits{MaxValueBytes: 1}}).restoreKey(t.Context(), r)
+			if isPresent := f == present && err == nil; b.confirmations != 1 || isPresent != (code == core.CodeOK) {
+				t.Errorf("%s: after %d confirmations with %v, the key has the fate %d and the error %v", name, b.confirmations, code, f, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package rules
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// maxWritesAtOnce limits the writes of one call that run at once. They share syncs, and leave room for other clients.
+const maxWritesAtOnce = 32
+
+// confirmingDeletes returns the Backend for the lists and ranges of a query. With ForWrite, its client deletes what they show, by the
+// W and the quorum in the options. A page is then returned when W nodes store each key that it shows as missing. Otherwise a repeated
+// delete would skip a key whose tombstone is on one node.
+func confirmingDeletes(b Backend, options core.Options) Backend {
+	if !options.ForWrite {
+		return b
+	}
+	return confirmingBackend{b, core.Options{W: options.W, Quorum: options.Quorum}}
+}
+
+type confirmingBackend struct {
+	Backend
+	options core.Options // of the confirmations
+}
+
+// Do implements Backend.
+func (b confirmingBackend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+	began := time.Now()
+	q.Options.Quorum = b.options.Quorum // forRanges may have changed it
+	result := b.Backend.Do(ctx, q, timeout)
+	if result.Code != core.CodeOK {
+		return result
+	}
+	var writes []*core.Request
+	for _, it := range result.UnconfirmedItems {
+		if !it.Set.Exists(time.Now().UnixNano()) {
+			confirmation := core.Confirmation(it.Key, it.Set.Clock)
+			confirmation.Options = b.options
+			writes = append(writes, confirmation)
+		}
+	}
+	if written := writeAll(ctx, b.Backend, writes, timeout-time.Since(began)); written.Code != core.CodeOK {
+		return written
+	}
+	return result
+}
+
+// writeAll executes writes, several at a time and each with the timeout. It stops at the first failure, and returns its result.
+func writeAll(ctx context.Context, b Backend, writes []*core.Request, timeout time.Duration) core.Result {
+	for some := range slices.Chunk(writes, maxWritesAtOnce) {
+		var running sync.WaitGroup
+		results := make([]core.Result, len(some))
+		for i, q := range some {
+			running.Go(func() { results[i] = b.Do(ctx, q, timeout) })
+		}
+		running.Wait()
+		if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Code != core.CodeOK }); i >= 0 {
+			return results[i]
+		}
+	}
+	return core.Result{Code: core.CodeOK}
+}
