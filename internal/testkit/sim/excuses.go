@@ -59,7 +59,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"design.md", "If a client of these protocols stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
 		},
 		partOfLargeKey: {
-			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier, or were kept from an old disk",
+			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier",
 			"upgrade.md", "An owner that has missed a change of such a large key can show later changes without an earlier change until its replica is repaired.",
 		},
 		evicted: {
