@@ -37,12 +37,12 @@ func (p *Plan) addOldPair(rng *rand.Rand, pair int, at time.Duration) {
 	order := rng.Perm(p.Nodes)
 	first, second := uint32(1)<<order[0], uint32(1)<<order[1]
 	apart := 10*time.Second + drawTime(rng, 2*time.Minute)
-	age := func() time.Duration { return pairInterval/2 + drawTime(rng, pairInterval/2) }
-	ages := []time.Duration{age(), age()}
-	if rng.IntN(2) == 0 {
-		ages[1] = ages[0]
-	}
+	age := pairInterval/2 + drawTime(rng, pairInterval/4)
+	ages := []time.Duration{age, age}
 	oldClocks := rng.IntN(3) == 0 || p.Nodes > 3 // with right clocks, two of four nodes do not serve
+	if oldClocks || rng.IntN(2) == 0 {           // two equally wrong clocks would count as right, which the manual tells users
+		ages[1] += time.Minute + drawTime(rng, pairInterval/8)
+	}
 	for i, node := range []uint32{first, second} {
 		f := Fault{At: at, For: time.Second + drawTime(rng, time.Second), Kind: Restore, Nodes: node, By: ages[i], Pair: pair}
 		if p.Faults = append(p.Faults, f); oldClocks {
