@@ -102,7 +102,8 @@ func (n *Node) Start() error {
 
 // Stop stops the node. If clients are connected, it tells them that it stops, and still answers
 // them for Config.StopDelay and up to a second more. Then it accepts no more requests, and gives
-// those that run another second. Stop is idempotent, and further callers wait for the first one.
+// those that run another second. Last it answers the writes that other nodes have forwarded to it,
+// which takes about 0.1 s, and at most 2 s. Stop is idempotent, and further callers wait for the first one.
 // A node with more than 100 watchers takes up to 10 s longer, because it ends their watches in turn.
 //
 // If the disk hangs, Stop returns an error, at most 90 s after Config.StopDelay. The data directory

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -321,11 +320,11 @@ func (r *Runtime) Drain(ctx context.Context) {
 	}
 }
 
-// AnnounceStop tells the peers that this node stops, so that their requests do not wait for it. It
-// returns when they know, or after a short time.
-func (r *Runtime) AnnounceStop() {
-	r.control.do(r.machine.AnnounceStop)
-	r.Await(membership.StopTimeout, func(st *core.ClusterStatus) bool { return st.StopKnown })
+// Shutdown answers the requests that peers have forwarded to this node, and tells the peers that it stops. It returns when
+// no peer waits for this node any more, or after node.ShutdownTimeout. Call it between Drain and Stop.
+func (r *Runtime) Shutdown() {
+	r.control.do(r.machine.BeginShutdown)
+	r.Await(node.ShutdownTimeout, func(st *core.ClusterStatus) bool { return st.Shutdown == core.ShutdownDone })
 }
 
 // Await waits until ready accepts the status, the node stops, or the timeout is over.

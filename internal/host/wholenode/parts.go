@@ -38,9 +38,8 @@ const (
 	LeaveTime = 800 * time.Millisecond
 	// StopGrace limits the time for running requests after that.
 	StopGrace = time.Second
-	// stopLimit is the time after which open connections are cut. The runtime has answered all
-	// requests long before.
-	stopLimit = 3 * time.Second
+	// closeLimit is the time after which open connections of HTTP are cut, once the runtime has answered all requests.
+	closeLimit = 2 * time.Second
 )
 
 // Parts are the parts of a running node. They are complete when startParts returns them, and end
@@ -268,35 +267,26 @@ func (p *Parts) sync(ctx context.Context) {
 	}
 }
 
-// stop stops everything: first the servers for clients, whose requests need the runtime, then the
-// runtime with its connections to peers, and then the storage. Further calls do nothing.
+// stop stops everything. It first ends the requests of clients, and then those of peers. Then it stops the runtime, the
+// servers and the storage. Further calls do nothing.
 func (p *Parts) stop() error {
 	if p.stopped.Swap(true) { // by a restart that has failed
 		return nil
 	}
 	p.announceStop()
-	var httpErr error // valid when stopped is closed
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
-		defer cancel()
-		httpErr = p.http.Stop(ctx)
-	}()
 	grace, cancel := context.WithTimeout(context.Background(), StopGrace)
 	defer cancel()
-	select {
-	case <-stopped:
-	case <-grace.Done():
-	}
+	p.http.Drain(grace)
 	p.Runtime.Drain(grace) // waits for requests that do not come over HTTP
-	p.Runtime.AnnounceStop()
+	p.Runtime.Shutdown()
 	err := p.Runtime.Stop() // answers all requests that are left
 	p.grpc.Close()
 	p.redis.Close()
-	<-stopped
+	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
+	defer cancel()
+	httpErr := p.http.Stop(closing) // not earlier, because peers may send their messages over HTTP
 	if errors.Is(httpErr, context.DeadlineExceeded) {
-		httpErr = nil // connections were cut at stopLimit
+		httpErr = nil // connections were cut at closeLimit
 	}
 	p.cancel()
 	err = errors.Join(err, httpErr, p.Mux.Close())
@@ -323,9 +313,9 @@ func (p *Parts) announceStop() {
 	if hadClients {
 		close(p.leaving)
 		p.Peers.GRPC.Leave()
-		p.grpc.Leave()
 		p.redis.Leave()
 	}
+	p.grpc.Leave() // also for a Go client that has only just connected, so that it sends nothing when the connection ends
 	select {
 	case <-p.Mux.NoClients():
 	case <-time.After(LeaveTime):

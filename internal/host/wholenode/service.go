@@ -193,8 +193,8 @@ func (s *Service) restart(p *Parts, reason error) error {
 }
 
 // Stop stops the node. Clients that are connected still get answers for Options.StopDelay and up
-// to a second more. Then running requests have another second. Stop is idempotent, and further
-// callers wait for the first one.
+// to a second more. Then running requests have another second, and the requests of peers up to
+// two more. Stop is idempotent, and further callers wait for the first one.
 func (s *Service) Stop() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -151,6 +151,7 @@ type Coordinator struct {
 
 	turns    turns
 	executed executions
+	arrivals arrivals
 	// attempts is the number of the latest try of a forward, over all requests.
 	attempts uint32
 	clocks   remoteclock.Peers
@@ -244,6 +245,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
 	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.increments.due(), c.timers.due())
+	at = min(at, c.postponedDue())
 	return at, at != core.Never
 }
 
@@ -257,6 +259,7 @@ func (c *Coordinator) Tick(now core.Now, out *core.Out) {
 	c.beginIncrements(now, out)
 	c.beginBulk(now, out)
 	c.beginSteps(now, out)
+	c.refusePostponed(now, out)
 }
 
 // SetView sets a newer view. Running requests only react if it has other layouts.

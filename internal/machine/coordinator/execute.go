@@ -133,6 +133,10 @@ func (e *executions) refuse(k executionKey, attempt uint32) {
 // deadline; stale says that its stamp is older than the view's.
 func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *core.Out) {
 	m := e.Msg.(*core.Forward)
+	c.arrivals.latest = max(1, now.Mono)
+	if c.postpone(e, m) {
+		return
+	}
 	c.executed.expire(now)
 	if m.Start != c.shard.Start {
 		c.refuse(now, e, core.RefusedStart, out)
@@ -171,6 +175,8 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, stale bool, out *core.Out) core.Refusal {
 	m, l := e.Msg.(*core.Forward), c.view.ReadLayout()
 	switch {
+	case c.isStopping():
+		return refusedStopping
 	case stale:
 		return core.RefusedStale
 	case l == nil:
@@ -194,6 +200,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 		return core.RefusedOverloaded
 	}
 	c.counters.Executed++
+	c.arrivals.running++
 	r.from, r.execution, r.standsIn = e, key, standsIn
 	r.run(now, then(route), out)
 	return 0
@@ -202,6 +209,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 // answerForward answers the node that has forwarded the write.
 func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
 	c, key, m := r.c, r.execution, r.from.Msg.(*core.Forward)
+	c.arrivals.running--
 	if why := r.refusalOf(now, result); why != 0 {
 		invariant.Require(!r.minted, "a write that was stored is not refused, because its sender would execute it again")
 		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason

@@ -52,6 +52,8 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"foreign-result", bug.RefuseForeignResult, foreignResult},
 		{"first-owner", bug.AnyOwnerDecides, playFile},
 		{"busy-first-owner", bug.PassBusyOwner, playFile},
+		{"forward-to-stopping", bug.ExecuteWhileStopping, playFile},
+		{"stopping-first-owner", bug.RefuseWhileFinishing, playFile},
 		{"pending-write", bug.CompareOnlyRead, playFile},
 		{"transaction-twice", bug.CountAgain, playFile},
 		{"counted-twice", bug.CountAgain, playFile},

@@ -27,13 +27,14 @@ import (
 //	script [read=N] [waited=DURATION]   a script adds 1, after it has read this number or a missing key
 //	durable                          a's own batch is on its disk
 //	answer NODE... [release=old]     each node executes and answers its open questions; an old release names no replaced dots
-//	refuse NODE stale|full|overloaded   the node refuses its open questions
+//	refuse NODE stale|full|overloaded|stopping   the node refuses its open questions
 //	unsent NODE                      they could not be sent
 //	duplicate NODE                   the network delivers the node's latest answer or forward again
 //	pass DURATION                    time passes
 //	stall DURATION                   time passes while a stands still, so its timers do not run
 //	dead|suspected NODE...           a learns that these nodes are dead, or suspects them
 //	clock right|wrong|unknown [ahead=DURATION]   a learns how its wall clock compares with the others
+//	shutdown finishing|announcing    a reaches this phase of an orderly stop
 //	layout copy|moved|done           the cluster reaches this phase of the change to its larger layout
 //	members NODE...                  the cluster has finished a change to a layout with these members
 //
@@ -166,7 +167,9 @@ func (s *scenario) play(d *datadriven.TestData) string {
 	case "answer":
 		return s.respond(nodesOf(d), func(e core.Envelope) { s.reply(e, s.answerTo(e, d.HasArg("release"))) })
 	case "refuse":
-		reasons := map[string]core.Refusal{"stale": core.RefusedStale, "full": core.RefusedStorageFull, "overloaded": core.RefusedOverloaded}
+		reasons := map[string]core.Refusal{
+			"stale": core.RefusedStale, "full": core.RefusedStorageFull, "overloaded": core.RefusedOverloaded, "stopping": refusedStopping,
+		}
 		return s.respond(nodesOf(d)[:1], func(e core.Envelope) { s.reply(e, &core.Refused{Why: reasons[word(d, 1)]}) })
 	case "unsent":
 		return s.respond(nodesOf(d), s.refuse)
@@ -185,6 +188,11 @@ func (s *scenario) play(d *datadriven.TestData) string {
 		states := map[string]core.ClockState{"right": core.ClockRight, "wrong": core.ClockWrong, "unknown": core.ClockUnknown}
 		v := *s.Coordinator.view
 		v.Clock = core.Clock{State: states[first], Origin: s.now.Wall - s.now.Mono, Offset: s.option(d, "ahead"), Tied: d.HasArg("tied")}
+		s.SetView(s.now, &v, &s.out)
+		s.collect()
+	case "shutdown":
+		v := *s.Coordinator.view
+		v.Shutdown = map[string]core.Shutdown{"finishing": core.ShutdownFinishing, "announcing": core.ShutdownAnnouncing}[first]
 		s.SetView(s.now, &v, &s.out)
 		s.collect()
 	case "layout":
@@ -305,6 +313,7 @@ func (s *scenario) send(q core.Request, forwarded bool) {
 	}
 	m := s.forwardOf()
 	m.Op, m.Value, m.Options, m.BeginBy = q.Op, q.Value, q.Options, cmp.Or(q.BeginBy, m.BeginBy)
+	m.Update = q.Update
 	s.forwards++
 	s.deliver("e", func() { s.forward(m, s.forwards) })
 }

@@ -60,6 +60,7 @@ type Machine struct {
 	turns     map[string]*turn               // by store key
 	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard for which owners have refused a round
 	proposals int
+	forPeers  int           // the proposals that peers wait for
 	needs     uint64        // see core.GuardedReport
 	needsTill time.Duration // Mono
 
@@ -225,6 +226,9 @@ func (m *Machine) endStep(now core.Now, out *core.Out) {
 
 // Serial returns the serial of the latest write of this shard's clients.
 func (m *Machine) Serial() uint64 { return m.serial }
+
+// ProposesForPeers reports whether a peer waits for the answer to a proposal.
+func (m *Machine) ProposesForPeers() bool { return m.forPeers > 0 }
 
 // EndBatch ends a drain.
 func (m *Machine) EndBatch() { m.records.batch++ }

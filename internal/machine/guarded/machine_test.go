@@ -68,6 +68,29 @@ func TestSilentOwnerCostsOnePause(t *testing.T) {
 	}
 }
 
+// A stopping owner finishes the proposal that it has begun, and sends the next one on to another owner without a pause.
+func TestStoppingOwnerAnswersEachProposal(t *testing.T) {
+	c := newCluster(t, "abc")
+	x, first, _, _ := c.forward()
+	owner := c.nodes[each(first)[0]]
+	c.Deliver(among("d" + first))
+	c.setView(each(first)[0], func(v *core.View) { v.Shutdown = core.ShutdownFinishing })
+	if !owner.ProposesForPeers() {
+		t.Error("the owner does not report its running proposal")
+	}
+	if c.Deliver(among("abcd")); !x.won() {
+		t.Fatalf("the running write has the code %v", x.Code)
+	}
+	rounds := owner.counters.Rounds
+	y := c.create("d", "y")
+	if c.Deliver(among("abcd")); y.Code != core.CodeConditionFailed {
+		t.Errorf("the next write has the code %v before any time has passed", y.Code)
+	}
+	if owner.counters.Rounds != rounds || owner.ProposesForPeers() {
+		t.Error("the stopping owner has taken the next write")
+	}
+}
+
 func TestOutcomeOfATimeout(t *testing.T) {
 	c := newCluster(t, "abc")
 	early := c.create("a", "x")

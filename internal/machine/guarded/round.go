@@ -80,6 +80,7 @@ func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, ou
 	case !bug.On(bug.GuardedLateWrite):
 		p.deadline = min(p.deadline, q.BeginBy)
 	}
+	m.forPeers++
 	m.propose(now, p, out)
 }
 
@@ -113,6 +114,8 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
 	switch {
 	case p.deadline <= now.Mono:
 		return core.CodeTimeout
+	case p.from != nil && m.view.Shutdown != core.ShutdownNone: // the peer asks the next owner at once
+		return core.CodeNotReady
 	case m.view.Guard.NameOrZero().Number < needed:
 		m.need(now, needed)
 		return core.CodeNotReady
@@ -142,6 +145,7 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 	case p.request != nil:
 		m.answers = append(m.answers, ownAnswer{p.request, a})
 	default:
+		m.forPeers--
 		a.Start, a.Clock = m.config.Start, now.Mono
 		m.reply(now, p.from, new(a), 0, out)
 	}

@@ -20,9 +20,6 @@ const (
 	// MaxSeeds limits the number of seeds of a node.
 	MaxSeeds = gossip.MaxSeeds
 
-	// StopTimeout is how long a stopping process waits for the answers of its peers.
-	StopTimeout = 200 * time.Millisecond
-
 	// DefaultSuspectPhi and DefaultDeadPhi are the default thresholds. They are wrong one
 	// time in a hundred thousand and in a hundred million.
 	DefaultSuspectPhi = 5

@@ -16,6 +16,7 @@ type Control struct {
 
 	background background
 	space      gauge
+	shutdown   shutdown
 	view       *core.View // the latest one of membership; nil: none yet
 	revision   uint64     // of view
 }
@@ -61,7 +62,9 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Control{Machine: m, background: newBackground(&o), space: newGauge(&o)}, nil
+	return &Control{
+		Machine: m, background: newBackground(&o), space: newGauge(&o), shutdown: shutdown{shards: make([]core.ForwardReport, o.Shards)},
+	}, nil
 }
 
 // Submit starts a request to join a cluster or to change it.
@@ -71,6 +74,12 @@ func (c *Control) Submit(now core.Now, q *core.Request, out *core.Out) {
 		return
 	}
 	c.Join(now, q, out)
+}
+
+// Shard handles the report of a shard.
+func (c *Control) Shard(now core.Now, r core.ShardReport, out *core.Out) {
+	c.shutdown.shards[r.Shard] = r.Forwards
+	c.Machine.Shard(now, r, out)
 }
 
 // Load handles a load report of a shard or of the storage engine.
@@ -90,11 +99,12 @@ func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
 func (c *Control) Tick(now core.Now, out *core.Out) {
 	c.Machine.Tick(now, out)
 	c.background.tick(now)
+	c.advanceShutdown(now, out)
 }
 
 // Next returns when Tick is due, and false if it is not needed.
 func (c *Control) Next() (mono time.Duration, ok bool) {
-	at := c.background.limiter.Next()
+	at := min(c.background.limiter.Next(), c.shutdownDue())
 	if due, ok := c.Machine.Next(); ok {
 		at = min(at, due)
 	}
@@ -107,6 +117,8 @@ func (c *Control) View() *core.View {
 	if v := c.Machine.View(); v != nil {
 		c.view = v
 		c.revision++
+	} else if c.view != nil && c.shutdown.changed {
+		c.revision++
 	} else if c.view == nil || !c.background.changed && !c.space.changed {
 		return nil
 	}
@@ -114,6 +126,7 @@ func (c *Control) View() *core.View {
 	v.Revision = c.revision
 	v.Budget, c.background.changed = c.background.budget, false
 	v.Space, c.space.changed = c.space.current, false
+	v.Shutdown, c.shutdown.changed = c.shutdown.phase, false
 	return &v
 }
 
@@ -123,6 +136,7 @@ func (c *Control) Status() core.ClusterStatus {
 	s := c.Machine.Status()
 	s.Background = c.background.status()
 	s.Space = c.space.status()
+	s.Shutdown = c.shutdown.phase
 	return s
 }
 

@@ -16,4 +16,13 @@
 // When a batch and all earlier ones are durable, the loop sends the effects that wait for it,
 // and calls Durable. The storage engine need not return writes that are not durable yet. The
 // replica keeps them in memory until then.
+//
+// # An orderly stop
+//
+// A peer cannot repeat a forwarded increment or transaction that gets no answer. So a stopping node answers them all.
+// After the node's own clients have their answers, Control leads it through the phases of core.Shutdown:
+//
+//  1. The shards refuse new forwards and proposals, so that their senders ask the next owner, and finish the running ones.
+//  2. Control announces the stop, and waits until the peers have answered. They then count the node as dead.
+//  3. The node goes on refusing until no forward has arrived for a while.
 package node

@@ -19,4 +19,5 @@ func TestScenariosNeedTheirRules(t *testing.T) {
 		{Name: "removed-stranger", Bug: bug.ServeStrangers, Run: removedStranger},
 		{Name: "read-gap-division", Bug: bug.IgnoreStamp, Run: readGapDivision},
 	})
+	coretest.RunScenariosWithBugs(t, shutdownScenarios())
 }

@@ -387,18 +387,18 @@ func (s *Shard) report(now core.Now, out *core.Out) {
 	links, linksChanged := s.barrier.Report()
 	repairs, repaired := s.coordinator.Repairs(now)
 	forgetting, compared := s.forget.Progress(), s.antientropy.Compared()
-	needs, guarded := s.coordinator.NeedsFormat(), s.guarded.Report(now)
+	needs, guarded, forwards := s.coordinator.NeedsFormat(), s.guarded.Report(now), s.forwards()
 	if guarded.Needs != 0 && s.view.Agreed < core.FormatGuarded {
 		needs = core.FormatGuarded
 	}
 	changed = changed || repaired || forgetting != s.lastReport.Forgetting || needs != s.lastReport.NeedsFormat || guarded != s.lastReport.Guarded ||
-		compared != s.lastReport.Compared || linksChanged
+		compared != s.lastReport.Compared || linksChanged || forwards != s.lastReport.Forwards
 	if n := len(out.Shards); n > 0 {
 		s.lastReport = out.Shards[n-1]
 	}
 	s.lastReport.Trees, s.lastReport.Repairs, s.lastReport.Forgetting = trees, repairs, forgetting
 	s.lastReport.NeedsFormat, s.lastReport.Guarded, s.lastReport.Compared = needs, guarded, compared
-	s.lastReport.Links = links
+	s.lastReport.Links, s.lastReport.Forwards = links, forwards
 	switch n := len(out.Shards); {
 	case n > 0:
 		out.Shards[n-1] = s.lastReport

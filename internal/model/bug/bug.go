@@ -569,6 +569,16 @@ const (
 	CombineAnySign Bug = "combine-any-sign"
 	// CombineAnyContext: an increment is combined with others although this node lacks what its client has seen.
 	CombineAnyContext Bug = "combine-any-context"
+	// ExecuteWhileStopping: a stopping node begins the writes that peers forward to it.
+	ExecuteWhileStopping Bug = "execute-while-stopping"
+	// RefuseWhileFinishing: a stopping first owner sends a write on to the next owner while it still executes others.
+	RefuseWhileFinishing Bug = "refuse-while-finishing"
+	// StopAtOnce: a node only announces its stop, and does not wait for the forwards of its peers.
+	StopAtOnce Bug = "stop-at-once"
+	// StopUnfinished: a node announces its stop while it still executes forwarded writes.
+	StopUnfinished Bug = "stop-unfinished"
+	// StopWithoutLingering: a stopping node does not wait for the forwards that are under way.
+	StopWithoutLingering Bug = "stop-without-lingering"
 	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.
 	GuardedWrongClock Bug = "guarded-wrong-clock"
 )

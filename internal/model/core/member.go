@@ -269,6 +269,8 @@ type View struct {
 	Superseded bool
 	// Leaving is set if this node must not store anything new, because it leaves the cluster.
 	Leaving bool
+	// Shutdown is the phase of this node's orderly stop.
+	Shutdown Shutdown
 	// Drain is the durable decision.State.Drain of this site. Unless it is 0, the shards refuse clients.
 	Drain uint64
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
@@ -380,6 +382,8 @@ type ClusterStatus struct {
 	NotJoined string
 	// StopKnown reports whether all peers that are alive know that this process stops.
 	StopKnown bool
+	// Shutdown is the phase of this node's orderly stop.
+	Shutdown Shutdown
 	// Replicas is the configured N. UnderReplicated reports whether the newest layout has fewer
 	// owners per partition.
 	Replicas        int

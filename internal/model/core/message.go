@@ -345,7 +345,8 @@ const (
 	RefusedInvalid
 	// RefusedNotOwner: the receiver of a Forward does not own the partition.
 	RefusedNotOwner
-	// RefusedHintsFull: the receiver has reached its limit for the bytes of hints.
+	// RefusedHintsFull: the receiver has reached its limit for the bytes of hints, or is about to stop. It refuses hints
+	// while it leaves the cluster, and forwards during an orderly stop.
 	RefusedHintsFull
 	// RefusedStorageFull: the receiver has no disk space for the request. It still accepts
 	// requests that free space.

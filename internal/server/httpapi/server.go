@@ -160,15 +160,18 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Stop refuses new requests of clients and waits until the running ones have ended or ctx
-// ends. Then it closes the listeners and the remaining connections. Meanwhile it serves the
-// other paths, because running requests may need messages from other nodes. Call Announce
-// some time earlier, so that clients can use other nodes.
-func (s *Server) Stop(ctx context.Context) error {
+// Drain refuses new requests of clients, and waits until the running ones have ended or ctx ends. The server still serves
+// the other paths, over which nodes send their messages. Call Announce some time earlier, so that clients can use other nodes.
+func (s *Server) Drain(ctx context.Context) {
 	s.Announce()
 	if !s.stopped.Swap(true) {
-		_ = s.running.Acquire(ctx, math.MaxInt64) // if ctx ends, Close cuts the requests that are left
+		_ = s.running.Acquire(ctx, math.MaxInt64) // if ctx ends, Stop waits for the requests that are left
 	}
+}
+
+// Stop calls Drain, and then closes the listeners and the connections. It cuts the requests that still run when ctx ends.
+func (s *Server) Stop(ctx context.Context) error {
+	s.Drain(ctx)
 	err := s.http.Shutdown(ctx)
 	if err == nil {
 		return nil

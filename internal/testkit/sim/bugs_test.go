@@ -76,6 +76,7 @@ func TestSeededBugs(t *testing.T) {
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
 	restores := []seeded{{bug.SliceAckEarly, 40, []string{"durable"}, []uint64{4}}, {bug.MintSliceAgain, 40, []string{"minted twice"}, []uint64{3}}}
+	shutdowns := []seeded{{bug.StopAtOnce, 40, []string{"availability"}, []uint64{2}}}
 	rows := rowBugs()
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
@@ -106,7 +107,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.BarrierTrustsMarkers, bug.BarrierPairsOwners, bug.CountPartialExchange, bug.BarrierSkipsHints, bug.BarrierSkipsSpread,
 		bug.BarrierSkipsSync, bug.DrainSkipsDead, bug.DrainServes, bug.DrainSkipsRequests, bug.DrainOutlivesRestart,
 		bug.MissingOutlivesIngest, bug.DifferenceUnchecked, bug.SkipByOwnCopy, bug.SkipRepeated, bug.CombineAnySign, bug.CombineAnyContext,
-		bug.PassBusyOwner, bug.ExpireBetweenSteps, bug.SkipUnforeseen,
+		bug.PassBusyOwner, bug.ExecuteWhileStopping, bug.RefuseWhileFinishing, bug.StopUnfinished, bug.StopWithoutLingering, bug.ExpireBetweenSteps, bug.SkipUnforeseen,
 		bug.DropHiddenType, bug.CarryOldAmounts, bug.TrimOthers, bug.TrimVolatile,
 		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
@@ -133,7 +134,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, rows, transactionBugs()), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, shutdowns, rows, transactionBugs()), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -159,6 +160,12 @@ func TestSeededBugs(t *testing.T) {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithRestores)
+		})
+	}
+	for _, s := range shutdowns {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, withForwardsToStopping)
 		})
 	}
 	for _, s := range transactionBugs() {

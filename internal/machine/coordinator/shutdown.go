@@ -1,0 +1,70 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// A stopping node finishes the forwarded writes that it has begun, and refuses new ones. Otherwise their senders would get
+// no answer, and could not ask another owner to execute an increment or a transaction. Package node has the whole sequence.
+
+// refusedStopping is the refusal of a stopping node. Every release concludes from it that the write was not executed, asks
+// the next node at once, and does not ask this one again. Older releases could not decode a new reason.
+const refusedStopping = core.RefusedHintsFull
+
+// arrivals is what an orderly stop must know of the forwards that this shard gets.
+type arrivals struct {
+	// running counts the forwarded writes that have begun and are not answered.
+	running int
+	// latest is the Mono of the latest forward, or 0.
+	latest time.Duration
+	// postponed has the forwards whose refusals wait until none is running. It has at most maxRequests.
+	postponed []*core.Envelope
+}
+
+func (c *Coordinator) isStopping() bool {
+	return c.view.Shutdown != core.ShutdownNone && !bug.On(bug.ExecuteWhileStopping)
+}
+
+// isFinishing reports whether this node stops, and still waits for forwarded writes that it has begun.
+func (c *Coordinator) isFinishing() bool {
+	return c.view.Shutdown == core.ShutdownFinishing && c.arrivals.running > 0
+}
+
+// postpone keeps a forward to the first owner while this node is finishing, and reports whether it did. After the refusal
+// the next owner tests the conditions of the key, and it must find what this node is still writing.
+func (c *Coordinator) postpone(e *core.Envelope, m *core.Forward) bool {
+	mustWait := m.Options.FirstOwner && c.isFinishing() && !bug.On(bug.RefuseWhileFinishing)
+	if !mustWait || len(c.arrivals.postponed) >= maxRequests {
+		return false
+	}
+	c.arrivals.postponed = append(c.arrivals.postponed, e)
+	return true
+}
+
+// postponedDue returns when the postponed forwards are to be refused: at once, or core.Never.
+func (c *Coordinator) postponedDue() time.Duration {
+	if len(c.arrivals.postponed) == 0 || c.isFinishing() {
+		return core.Never
+	}
+	return 0
+}
+
+// refusePostponed answers the postponed forwards, if that is due.
+func (c *Coordinator) refusePostponed(now core.Now, out *core.Out) {
+	if c.postponedDue() == core.Never {
+		return
+	}
+	for _, e := range c.arrivals.postponed {
+		c.Forward(now, e, false, out)
+	}
+	c.arrivals.postponed = nil
+}
+
+// Forwards reports on the forwarded writes of a stopping node.
+func (c *Coordinator) Forwards() core.ForwardReport {
+	a := &c.arrivals
+	return core.ForwardReport{Finished: a.running == 0 && len(a.postponed) == 0, Latest: a.latest}
+}
