@@ -35,6 +35,7 @@ type reach struct {
 	partition       ring.Partition
 	owners, members uint32 // in all live layouts, and in the whole cluster
 	working         uint32
+	stopped         uint32 // an owner that has only stopped in order, so it has answered each forward
 }
 
 func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Result) {
@@ -50,6 +51,9 @@ func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Resu
 	stats.Judged++
 	if at.owners&^at.working != 0 {
 		stats.WithoutOwner++
+	}
+	if o.write != nil && o.write.forwardedTo&at.stopped != 0 {
+		stats.ToStopping++
 	}
 	wrongType := r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
 	changed := r.Code == core.CodeConditionFailed && o.write.transaction() != nil // see transactionChecker
@@ -79,6 +83,7 @@ func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	}
 	nodes := slices.Concat([]*process{p}, slices.Collect(c.membersIn(at.owners)), c.nodes)
 	at.working = c.trouble.working(nodes, a.began, func(d delay) bool { return d.machine == core.MachineCoordinator && d.partition == at.partition })
+	at.stopped = c.trouble.stoppedInOrder(at.owners|1<<p.index, at.working, a.began)
 	return at
 }
 
@@ -135,10 +140,11 @@ func (c availabilityChecker) votesFor(o *operation) int {
 	return o.write.required
 }
 
-// forwardsWork reports whether each node that was asked to coordinate a write has worked, or has never got it.
+// forwardsWork reports whether each node that was asked to coordinate a write has worked, has stopped in order, or has
+// never got it.
 func (c availabilityChecker) forwardsWork(a *attempt, at reach) bool {
 	return !slices.ContainsFunc(c.nodes, func(q *process) bool {
-		return q.isIn(a.operation.write.forwardedTo&^at.working) && (q.up || q.downSince >= a.began)
+		return q.isIn(a.operation.write.forwardedTo&^at.working&^at.stopped) && (q.up || q.downSince >= a.began)
 	})
 }
 
@@ -190,7 +196,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 	default:
 	}
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
-	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working != 0
+	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working&^at.stopped != 0
 	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
 		c.excusedIf(sharedFallback, twoLayouts) ||
 		c.excusedIf(a.view.Agreed < a.format, formatVote) || c.mayRefuseByClock(code, a.began, at.working)

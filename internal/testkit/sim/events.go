@@ -59,6 +59,8 @@ func (w *facts) emit(e event) {
 type (
 	// starts is a process that is about to start on its recovered disk.
 	starts struct{ node *process }
+	// shutdownBegins is a process that is about to begin an orderly stop.
+	shutdownBegins struct{ node *process }
 	// stops is a process that is about to shut down cleanly.
 	stops struct{ node *process }
 	// outageEnds is a node that a fault has ended, and that is about to start again.

@@ -73,6 +73,8 @@ const (
 	Upgrade
 	// Limit sets the limit of fallbacks in one datacentre. It does not end.
 	Limit
+	// Shutdown stops a node in order: it first answers its clients and its peers.
+	Shutdown
 
 	faultKinds
 )
@@ -84,7 +86,7 @@ func (k FaultKind) String() string {
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
 		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap", Damage: "damage",
-		Upgrade: "upgrade", Limit: "limit",
+		Upgrade: "upgrade", Limit: "limit", Shutdown: "shutdown",
 	}[k]
 }
 
@@ -99,16 +101,19 @@ const (
 	onMoved             // reads begin to use the newer layout
 	onIngest            // one of the fault's nodes begins an ingest; the fault begins before it ends
 	onBystander         // a layout change begins that moves no partition of the fault's node; otherwise the fault never begins
+	onForward           // a node gets an increment, a transaction or a guarded write from a peer; only that node fails
 )
 
 // String returns the name of the trigger.
 func (t trigger) String() string {
-	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest", onBystander: "bystander"}[t]
+	return [...]string{
+		noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest", onBystander: "bystander", onForward: "forward",
+	}[t]
 }
 
 // maxWait returns how long a fault waits for the trigger.
 func (t trigger) maxWait() time.Duration {
-	if t == onCommit {
+	if t == onCommit || t == onForward {
 		return 3 * time.Second
 	}
 	if t == onIngest {

@@ -187,6 +187,10 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	}
 	needed := append(slices.Collect(w.members()), p)
 	working := w.trouble.working(needed, call.began-defaultRequest, func(d delay) bool { return d.machine == core.MachineGuarded })
+	if len(p.view.Guard.Newest().Owners(0)) > 2 { // a majority is left
+		stopped := w.trouble.stoppedInOrder(bitsOfProcesses(needed), working, call.began) &^ (1 << p.index)
+		needed = slices.DeleteFunc(needed, func(q *process) bool { return q.isIn(stopped) })
+	}
 	if slices.ContainsFunc(needed, func(q *process) bool {
 		return !q.isIn(working) || q.view.Acceptor == 0 || q.view.Guard.NameOrZero() != g.disks.guard
 	}) {
@@ -195,10 +199,17 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	if g.stats.Undisturbed++; r.Guarded == nil && r.GuardedPage == nil {
 		w.verify(func() {
 			if !w.mayRefuseByClock(r.Code, call.began, working) {
-				w.fail("availability", "%v answers %v of %v with %v, although all members have worked", p.id, call.op, call.key.key(), r.Code)
+				w.fail("availability", "%v answers %v of %v with %v, although all members have worked or stopped in order", p.id, call.op, call.key.key(), r.Code)
 			}
 		})
 	}
+}
+
+func bitsOfProcesses(all []*process) (set uint32) {
+	for _, p := range all {
+		set |= 1 << p.index
+	}
+	return set
 }
 
 // lacksMajority reports whether too few owners of some partition have a disk to form a majority. A node that is removed during a

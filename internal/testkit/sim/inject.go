@@ -10,10 +10,11 @@ import (
 // injector begins and ends the faults of a plan.
 type injector struct {
 	*world
-	waitingFaults []int             // indexes of faults that wait for their triggers
-	faultStarted  []bool            // by index of the fault
-	diskCopies    map[int]*diskCopy // copies that faults will restore, by index of the fault
-	damagedRanges map[int]core.Lost // by index of the fault
+	waitingFaults  []int             // indexes of faults that wait for their triggers
+	faultStarted   []bool            // by index of the fault
+	diskCopies     map[int]*diskCopy // copies that faults will restore, by index of the fault
+	damagedRanges  map[int]core.Lost // by index of the fault
+	latestReceiver int               // index of the node to which the latest write was sent that triggers faults; see onForward
 }
 
 // scheduleFault starts a fault, or lets it wait for its trigger.
@@ -33,12 +34,12 @@ func (w *injector) scheduleFault(i int) {
 	})
 }
 
-// fireTrigger starts the faults that wait for t, after a random delay up to within. A commit, an ingest or a bystander
-// triggers only faults of its own node.
+// fireTrigger starts the faults that wait for t, after a random delay up to within. Only the phases of a layout change
+// trigger the faults of other nodes than p.
 func (w *injector) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
-		if f.On != t || (t == onCommit || t == onIngest || t == onBystander) && !p.isIn(f.Nodes) {
+		if f.On != t || t != onCopy && t != onMoved && !p.isIn(f.Nodes) {
 			return false
 		}
 		if f.Kind == Away { // before the node can send its unowned keys to their owners
@@ -136,6 +137,8 @@ func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 			p.weight = p.weight%maxWeight + 1
 		}
 		p.downBy = i
+	case Shutdown:
+		return w.beginShutdown(i, p)
 	case Wipe, Restore:
 		return w.loseDisk(i, f, p)
 	case Damage:
@@ -212,7 +215,7 @@ func (w *injector) healFault(i int) {
 	}
 	for p := range w.membersIn(f.Nodes) {
 		switch f.Kind {
-		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Upgrade:
+		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Upgrade, Shutdown:
 			if !p.up && p.downBy == i && !w.isAway(p) {
 				w.restart(p)
 			}

@@ -30,6 +30,7 @@ type (
 	batchDurable uint64
 	tick         struct{}
 	begin        struct{}
+	shutdown     struct{}
 )
 
 // loop models an event loop of a process.
@@ -44,6 +45,7 @@ type loop struct {
 	drainScheduled bool
 	timerAt        time.Duration // time of the next timer; core.Never: none
 	out            core.Out
+	clients        int // requests that it has taken and not answered
 
 	// pending has the batches that are not yet durable, oldest first.
 	pending   []pendingBatch
@@ -142,9 +144,13 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	w.trace.step(w.now, p, l, in)
 	switch in := in.(type) {
 	case *core.Request:
-		if in.Guarded != nil {
+		l.clients++
+		switch {
+		case p.stopping && l.shard != nil:
+			out.Replies = append(out.Replies, core.Reply{Request: in, Result: core.NotExecuted(core.CodeStopped)})
+		case in.Guarded != nil:
 			w.guarded.submit(p, l, now, in)
-		} else {
+		default:
 			l.machine.Submit(now, in, out)
 		}
 	case *core.Envelope:
@@ -177,6 +183,8 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	case begin:
 		l.control.Begin(now, out)
 		w.noteDiskCheck(p)
+	case shutdown:
+		l.control.BeginShutdown(now, out)
 	default:
 		panic(fmt.Sprintf("sim: %T is no input", in))
 	}
@@ -297,7 +305,11 @@ func (w *world) releaseBatches(p *process, l *loop, n uint64) {
 func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []core.Reply) {
 	for i := range sends {
 		w.send(p, l, &sends[i])
+		if withPlans {
+			w.faults.triggerByForward(&sends[i])
+		}
 	}
+	l.clients -= len(replies)
 	for i := range replies {
 		w.load.handleReply(p, &replies[i])
 	}

@@ -40,6 +40,8 @@ type process struct {
 	shards []*loop
 
 	standstill
+	stopping       bool // its orderly stop has begun, so it refuses clients
+	stoppedInOrder bool // that stop has ended the latest process
 
 	slowDisk time.Duration // maximum additional time of an fsync
 	syncing  bool
@@ -190,6 +192,7 @@ func (w *world) start(p *process) {
 	w.emit(starts{p})
 	p.lostDisk.wrongClock = p.skew != 0
 	p.up, p.created, p.syncing = true, true, false
+	p.stopping, p.stoppedInOrder = false, false
 	p.gen++
 	p.starts++
 	p.born, p.stalledUntil, p.pausedUntil, p.resumed = w.now, 0, 0, 0

@@ -105,12 +105,13 @@ type AvailabilityStats struct {
 	Answers      uint64
 	Judged       uint64 // that had to be a success, or needed an excuse
 	WithoutOwner uint64 // those of them for which an owner has not worked
+	ToStopping   uint64 // those of them that were forwarded to an owner that stopped in order
 }
 
 // String lists the counts.
 func (s *AvailabilityStats) String() string {
-	return fmt.Sprintf("%d of %d answers judged (%.1f %%), %d of them with a failed owner",
-		s.Judged, s.Answers, 100*float64(s.Judged)/float64(max(1, s.Answers)), s.WithoutOwner)
+	return fmt.Sprintf("%d of %d answers judged (%.1f %%), %d of them with a failed owner, %d forwarded to a stopping one",
+		s.Judged, s.Answers, 100*float64(s.Judged)/float64(max(1, s.Answers)), s.WithoutOwner, s.ToStopping)
 }
 
 // ReadsAndWrites counts operations.

@@ -39,6 +39,7 @@ var (
 	transactionsFlag = flag.Bool("sim.transactions", false, "whether clients send transactions to all clusters of TestSeed and TestHours")
 	fallbacksFlag    = flag.Bool("sim.fallbacks", false, "whether all clusters of TestSeed and TestHours that change layouts limit their fallbacks")
 	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
+	shutdownsFlag    = flag.Bool("sim.shutdowns", false, "whether nodes stop in order in all clusters of TestSeed and TestHours that restart nodes")
 	oldPairsFlag     = flag.Bool("sim.oldpairs", false, "whether pairs of nodes start from old disks in all clusters of TestSeed and TestHours that allow it")
 	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
@@ -103,6 +104,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
 		{*transactionsFlag, 0.3, plan.WithTransactions},
+		{*shutdownsFlag, 0.5, plan.WithShutdowns},
 		{*oldPairsFlag, 0.3, plan.WithOldPairs},
 	} {
 		if rng.Float64() < feature.share || feature.always {
@@ -174,6 +176,21 @@ func TestTransactions(t *testing.T) {
 	if min(s.Written, s.Skipped, s.Changed, s.AtFirstOwner) == 0 {
 		t.Errorf("a kind of result has never occurred: %+v", s)
 	}
+}
+
+// TestShutdowns runs clusters whose nodes stop in order while peers forward increments and transactions to them.
+func TestShutdowns(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 6, withForwardsToStopping); s.Availability.ToStopping == 0 {
+		t.Error("no write that was forwarded to a stopping node was judged")
+	}
+}
+
+// withForwardsToStopping changes a plan so that nodes forward many writes, and have a quorum without a node that stops.
+func withForwardsToStopping(p *sim.Plan) *sim.Plan {
+	p.WithTransactions().WithShutdowns()
+	p.N, p.R, p.W, p.FirstOwner = 3, 2, 2, true
+	return p
 }
 
 // TestApplications runs clusters that applications use during an upgrade.
@@ -297,6 +314,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 	}
 	if s.Hours() >= rareHours {
 		must["acknowledged versions lost with their disks"] = s.LostDisks.VersionsGone
+		must["judged writes that were forwarded to a stopping node"] = s.Availability.ToStopping
 		must["reads with a reduced quorum"] = s.Reduced.Reads
 		must["bystanders that missed a layout change"] = s.Bystanders.Missed
 	}

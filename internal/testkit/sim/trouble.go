@@ -23,6 +23,7 @@ type trouble struct {
 	delays      []delay                           // of recent messages, oldest first
 	wrongClock  time.Duration                     // of any node
 	clockJumped time.Duration                     // the same, by any amount
+	stops       [maxNodes]orderlyStop
 }
 
 // delay is a message of a request that was lost or delayed.
@@ -34,6 +35,7 @@ type delay struct {
 }
 
 func (t *trouble) observe(e event) {
+	t.observeStops(e)
 	switch e := e.(type) {
 	case faultEnds:
 		t.noteAll()
@@ -53,6 +55,9 @@ func (t *trouble) noteAll() {
 	for _, p := range t.nodes {
 		t.note(p)
 	}
+	for _, p := range t.nodes {
+		t.noteStop(p)
+	}
 }
 
 // note records the present trouble of a node, and of its links to the others.
@@ -63,7 +68,7 @@ func (t *trouble) note(p *process) {
 	if p.skew.Abs() > core.MaxClockError/2 {
 		t.wrongClock = t.now
 	}
-	serves := p.up && p.joined && p.view != nil && !p.outsider && !p.drains()
+	serves := p.up && !p.stopping && p.joined && p.view != nil && !p.outsider && !p.drains()
 	if !serves || t.anyFault(func(f *Fault) bool { return f.hinders(p) }) {
 		t.node[p.index] = max(t.node[p.index], t.now+catchUpTime)
 	}
