@@ -107,6 +107,10 @@ tier3: ## test processes in network namespaces, as root, and syncs of folders wi
 	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/osutil/safefile -run '^TestTier3'
 	@$(GO) test -tags long,tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
 
+.PHONY: faults
+faults: ## cause random faults of processes for two minutes, while clients of HTTP and Redis work; with namespaces if possible
+	@$(GO) test -tags long,tier3 -vet=off -count=1 -timeout 20m ./test/cluster -run '^TestTier3AnyFault$$' -tier3.minutes=2
+
 .PHONY: drill
 drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a load of carts, as root
 	@$(GO) test -tags long,tier3 -vet=off -count=1 -v ./test/cluster -run '^TestDrill$$'

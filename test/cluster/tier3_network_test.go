@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -47,6 +48,16 @@ func newNetwork(t *testing.T, machines int) *network {
 		n.ip(h, "route", "add", "default", "via", routerAddr)
 	}
 	return n
+}
+
+// probeNamespaces returns why newNetwork would fail on this machine, or nil.
+func probeNamespaces() error {
+	n, err := newNamespace()
+	if err != nil {
+		return err
+	}
+	defer n.close()
+	return errors.Join(n.forward(), n.run("ip", "link", "add", hostDevice(0), "type", "veth", "peer", "name", "eth0"))
 }
 
 func (n *network) must(err error) {

@@ -3,20 +3,26 @@
 package cluster
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 )
 
-var tier3Minutes = flag.Float64("tier3.minutes", 0.2, "duration of TestTier3AnyFault and TestTier3Locks in minutes")
+var (
+	tier3Minutes  = flag.Float64("tier3.minutes", 0.2, "duration of TestTier3AnyFault and TestTier3Locks in minutes")
+	tier3Loopback = flag.Bool("tier3.loopback", false, "whether TestTier3AnyFault uses loopback although it could create namespaces")
+)
 
 // isolated are machines with a network namespace for each node.
 type isolated struct {
 	*machines
-	net *network
+	net *network // nil if the nodes share loopback
 }
 
 // newMachines starts a cluster and waits until it is stable.
@@ -40,11 +46,17 @@ func (m *isolated) serveAll(args ...string) {
 // have separate namespaces, so they run in parallel.
 func prepareMachines(t *testing.T, nodes int) *isolated {
 	t.Helper()
+	m := prepareLoopback(t, nodes)
+	m.net = newNetwork(t, nodes)
+	m.http = m.net.client()
+	return m
+}
+
+// prepareLoopback is prepareMachines without namespaces, so that the network cannot be cut.
+func prepareLoopback(t *testing.T, nodes int) *isolated {
+	t.Helper()
 	t.Parallel()
-	m := &isolated{
-		machines: &machines{t: t, seed: *tier3Seed, nodes: make([]*process, nodes), owners: replicas},
-		net:      newNetwork(t, nodes),
-	}
+	m := &isolated{machines: &machines{t: t, seed: *tier3Seed, nodes: make([]*process, nodes), owners: replicas, http: client}}
 	if m.seed == 0 {
 		m.seed = rand.Uint64()
 	}
@@ -53,7 +65,6 @@ func prepareMachines(t *testing.T, nodes int) *isolated {
 	for i := range nodes {
 		m.dirs = append(m.dirs, filepath.Join(dir, fmt.Sprint("n", i+1)))
 	}
-	m.http = m.net.client()
 	m.begin(0)
 	return m
 }
@@ -65,53 +76,140 @@ func (m *isolated) serve(i int, args ...string) {
 		"--gossip-interval", "200ms", "--layout-delay", "500ms", "--anti-entropy-interval", "2s",
 		"--partitions", "64", "--log-level", "warn",
 	}, args...)
+	listen, seed := hostAddr(i)+":7171", hostAddr(0)+":7171"
+	if m.net == nil {
+		listen = ownHost() + ":0"
+	}
+	if m.net == nil && i > 0 {
+		seed = m.nodes[0].Addr
+	}
 	if i > 0 {
-		args = append(args, "--join", hostAddr(0)+":7171")
+		args = append(args, "--join", seed)
 	}
 	p := newProcess(m.t, fmt.Sprint("n", i+1), m.dirs[i], args...)
-	p.Spawn, p.http = m.net.hosts[i].start, m.http
-	p.start(hostAddr(i) + ":7171")
+	if p.http = m.http; m.net != nil {
+		p.Spawn = m.net.hosts[i].start
+	}
+	p.start(listen)
 	m.nodes[i] = p
+}
+
+// dial connects a client to a node.
+func (m *isolated) dial(p *process) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), answerGrace)
+	defer cancel()
+	if m.net == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", p.Addr)
+	}
+	return m.net.dial(ctx, p.Addr)
 }
 
 // pause stops the process of node i until the returned function is called.
 func (m *isolated) pause(i int) (undo func()) {
 	m.t.Helper()
-	m.net.must(m.nodes[i].Suspend())
+	suspendAll(m.t, m.nodes[i:i+1])
 	return func() {
 		m.t.Helper()
-		m.net.must(m.nodes[i].Resume())
+		resumeAll(m.t, m.nodes[i:i+1])
 	}
 }
 
-// TestTier3AnyFault causes random faults one after another while clients work, for
-// -tier3.minutes.
+// shutDown stops node i in order, with SIGTERM.
+func (m *isolated) shutDown(i int) {
+	m.t.Helper()
+	m.t.Logf("n%d stops in order", i+1)
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	if err := m.nodes[i].Process().Stop(ctx, syscall.SIGTERM); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// TestTier3AnyFault causes random faults one after another while clients of HTTP and of Redis work, for -tier3.minutes. Where
+// it cannot create namespaces, the nodes run on loopback, and the network is not cut.
 func TestTier3AnyFault(t *testing.T) {
-	m := newMachines(t, 5)
+	prepare := prepareMachines
+	if err := probeNamespaces(); err != nil || *tier3Loopback {
+		t.Logf("the nodes run on loopback; the error of namespaces is %v", err)
+		prepare = prepareLoopback
+	}
+	m := prepare(t, 5)
+	m.serveAll()
 	rng := rand.New(rand.NewPCG(m.seed, 99))
 	end := time.Now().Add(time.Duration(*tier3Minutes * float64(time.Minute)))
-	for round := 0; round == 0 || time.Now().Before(end); round++ {
+	for round := 0; round == 0 || time.Now().Before(end) && !t.Failed(); round++ {
 		m.begin(round)
-		stop := m.work()
+		stop, redis := m.work(), m.startRedisClients(round)
+		await := func(operations int) {
+			m.awaitOps(operations)
+			redis.awaitSteps(operations)
+		}
+		await(50)
+		m.restartUnnoticed(rng.IntN(len(m.nodes)), redis)
 		for range 5 {
 			undo := m.anyFault(rng)
-			m.awaitOps(10 + rng.IntN(60))
+			await(10 + rng.IntN([]int{60, 60, 1000}[rng.IntN(3)])) // some faults outlast the timeouts and the failure detection
 			undo()
-			m.awaitOps(30 + rng.IntN(60))
+			await(30 + rng.IntN(60))
 		}
+		redis.stop()
 		stop()
 		m.check()
+		redis.check()
 	}
+}
+
+// restartUnnoticed restarts node i of a healthy cluster in order. No command of Redis may fail at another node because of the stop.
+// A machine that stalls for seconds fails commands too, so the test fails only if that happens in several stops in a row.
+func (m *isolated) restartUnnoticed(i int, redis *redisClients) {
+	m.t.Helper()
+	const tries = 3
+	for range tries {
+		awaitSettled(m.nodes)
+		failures := redis.failuresDuring(func() { m.shutDown(i) })
+		m.nodes[i].restart()
+		if delete(failures, m.nodes[i].ID); len(failures) == 0 {
+			return
+		}
+		m.t.Logf("commands have failed at other nodes: %v", failures)
+	}
+	m.t.Errorf("%d orderly stops in a row have failed commands at other nodes", tries)
 }
 
 // anyFault starts a random fault and returns a function that ends it.
 func (m *isolated) anyFault(rng *rand.Rand) (undo func()) {
 	some := rng.Perm(len(m.nodes))[:1+rng.IntN(2)]
-	switch rng.IntN(5) {
+	if m.net != nil && rng.IntN(2) == 0 {
+		m.anyCut(rng, some)
+		return m.net.heal
+	}
+	switch rng.IntN(3) {
+	case 0:
+		m.t.Logf("n%d is paused", some[0]+1)
+		return m.pause(some[0])
+	case 1:
+		m.t.Logf("nodes with the indexes %v are killed", some)
+		for _, i := range some {
+			m.nodes[i].kill()
+		}
+	default:
+		for _, i := range some {
+			m.shutDown(i)
+		}
+	}
+	return func() {
+		for _, i := range some {
+			m.nodes[i].restart()
+		}
+	}
+}
+
+// anyCut cuts the network around some nodes, in one direction, or between all nodes.
+func (m *isolated) anyCut(rng *rand.Rand, some []int) {
+	switch rng.IntN(3) {
 	case 0:
 		m.t.Logf("nodes with the indexes %v are cut off", some)
 		m.net.split(some...)
-		return m.net.heal
 	case 1:
 		from := some[0]
 		for to := range m.nodes {
@@ -120,26 +218,12 @@ func (m *isolated) anyFault(rng *rand.Rand) (undo func()) {
 				m.net.cut(from, to)
 			}
 		}
-		return m.net.heal
-	case 2:
-		m.t.Logf("nodes with the indexes %v are killed", some)
-		for _, i := range some {
-			m.nodes[i].kill()
+	default:
+		m.t.Log("all nodes are cut off from each other")
+		for i := range m.nodes {
+			m.net.split(i)
 		}
-		return func() {
-			for _, i := range some {
-				m.nodes[i].restart()
-			}
-		}
-	case 3:
-		m.t.Logf("n%d is paused", some[0]+1)
-		return m.pause(some[0])
 	}
-	m.t.Log("all nodes are cut off from each other")
-	for i := range m.nodes {
-		m.net.split(i)
-	}
-	return m.net.heal
 }
 
 // TestTier3Hints cuts one node off while clients write. After the partition heals, hints alone

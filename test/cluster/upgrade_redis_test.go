@@ -3,15 +3,10 @@
 package cluster
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -20,14 +15,8 @@ import (
 // pick returns.
 type redisAPI struct {
 	pick func() *process
-	conn net.Conn // nil without a connection
-	in   *bufio.Reader
+	conn *redisConn // nil without a connection
 }
-
-// redisError is an error that a node has answered.
-type redisError string
-
-func (e redisError) Error() string { return string(e) }
 
 func (o *redisAPI) change(c command) (audit.Outcome, error) {
 	_, err := o.do(c...)
@@ -38,18 +27,8 @@ func (o *redisAPI) change(c command) (audit.Outcome, error) {
 	case !answered:
 		return outcomeOf(err), err
 	}
-	// docs/redis.md lists the errors.
-	word, rest, _ := strings.Cut(string(answer), " ")
-	switch word {
-	case "TRYAGAIN", "LOADING", "CLUSTERDOWN":
-		return audit.NotWritten, err
-	case "ERR":
-		switch code, _, _ := strings.Cut(rest, ":"); code {
-		case "quorum", "timeout":
-			return audit.Unknown, err
-		case "unsupported":
-			return audit.NotWritten, err
-		}
+	if outcome, expected := answer.outcome(); expected {
+		return outcome, err
 	}
 	return audit.Unknown, fmt.Errorf("%w: %w", errUnexpected, err)
 }
@@ -75,8 +54,7 @@ func (o *redisAPI) read(typ keyType, key string) (content, error) {
 	}
 }
 
-// do sends a command and returns its reply: the elements of an array, or a single text. Null is an empty
-// list.
+// do sends a command and returns its reply.
 func (o *redisAPI) do(args ...string) (reply []string, err error) {
 	if o.conn == nil {
 		if err := o.connect(); err != nil {
@@ -84,22 +62,11 @@ func (o *redisAPI) do(args ...string) (reply []string, err error) {
 		}
 	}
 	defer func() {
-		if _, answered := errors.AsType[redisError](err); err != nil && !answered {
+		if err != nil && !isRedisError(err) {
 			o.close()
 		}
 	}()
-	if err := o.conn.SetDeadline(time.Now().Add(2 * apiTimeout)); err != nil {
-		return nil, err
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	if _, err := io.WriteString(o.conn, b.String()); err != nil {
-		return nil, err
-	}
-	return o.reply()
+	return o.conn.do(2*apiTimeout, args...)
 }
 
 func (o *redisAPI) connect() error {
@@ -109,7 +76,7 @@ func (o *redisAPI) connect() error {
 	if err != nil {
 		return err
 	}
-	o.conn, o.in = conn, bufio.NewReader(conn)
+	o.conn = newRedisConn(conn)
 	return nil
 }
 
@@ -118,37 +85,4 @@ func (o *redisAPI) close() {
 		_ = o.conn.Close()
 		o.conn = nil
 	}
-}
-
-// reply reads a reply in the protocol RESP2.
-func (o *redisAPI) reply() ([]string, error) {
-	line, err := o.in.ReadString('\n')
-	if err != nil {
-		return nil, err
-	}
-	kind, line := line[0], strings.TrimSuffix(line[1:], "\r\n")
-	switch kind {
-	case '+', ':':
-		return []string{line}, nil
-	case '-':
-		return nil, redisError(line)
-	}
-	n, err := strconv.Atoi(line)
-	if err != nil || n < 0 {
-		return nil, err
-	}
-	if kind == '$' {
-		text := make([]byte, n+len("\r\n"))
-		_, err := io.ReadFull(o.in, text)
-		return []string{string(text[:n])}, err
-	}
-	var all []string
-	for range n {
-		element, err := o.reply()
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, element...)
-	}
-	return all, nil
 }
