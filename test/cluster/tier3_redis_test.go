@@ -24,6 +24,10 @@ import (
 
 const (
 	redisClientCount = 6
+	// rushClientCount is the number of further clients that count during an orderly stop, so that forwarded increments meet it.
+	rushClientCount = 12
+	// lanes is the number of connections that a client has to its node. It uses all but the first only for increments.
+	lanes = 4
 	// maxProblems limits the wrong replies that a round reports.
 	maxProblems = 10
 	// redisTimeout is how long a client waits for a reply: the default timeout of a request, and some more.
@@ -80,7 +84,9 @@ func (m *isolated) startRedisClients(round int) *redisClients {
 	}
 	for i := range redisClientCount {
 		c := &redisClient{redisClients: r, rng: rand.New(rand.NewPCG(m.seed+uint64(round), uint64(100+i)))}
-		r.running.Go(c.run)
+		r.running.Go(func() {
+			c.run(r.end, 2*clientPause, c.count, c.countTotal, c.transact, c.useMember, c.useMember, c.useSession, c.useSession)
+		})
 	}
 	m.t.Cleanup(r.running.Wait) // if the test ends early, its context stops them
 	return r
@@ -133,7 +139,7 @@ func (r *redisClients) awaitSteps(steps int) {
 	})
 }
 
-// failuresDuring returns the errors of the commands that begin while f runs, by the ID of their node.
+// failuresDuring runs f while further clients count. It returns the errors of the commands that begin meanwhile, by the ID of their node.
 func (r *redisClients) failuresDuring(f func()) map[string][]string {
 	take := func() map[string][]string {
 		r.stepping.Lock()
@@ -143,6 +149,13 @@ func (r *redisClients) failuresDuring(f func()) map[string][]string {
 		return taken
 	}
 	take()
+	end := make(chan struct{})
+	defer close(end)
+	for i := range rushClientCount {
+		c := &redisClient{redisClients: r, rng: rand.New(rand.NewPCG(r.m.seed, uint64(r.steps.Load())+uint64(i)))}
+		r.running.Go(func() { c.run(end, time.Millisecond, c.count, c.transact) })
+	}
+	r.awaitSteps(4 * rushClientCount)
 	f()
 	return take()
 }
@@ -261,54 +274,53 @@ func (r *redisClients) checkSessions(c *redisConn) error {
 	return nil
 }
 
-// redisClient is a client with one connection at a time. After any error it connects to a random node, and changes none of its
+// redisClient is a client of one node at a time. After any error it connects to a random node, and changes none of its
 // earlier entries any more.
 type redisClient struct {
 	*redisClients
 	rng *rand.Rand
 
-	conn              *redisConn
 	node              *process
-	added             map[*digitSum][]int // the acknowledged digits of this connection
+	lanes             []*lane // empty while it is not connected
 	members, sessions [openEntries]*entry
 }
 
-func (c *redisClient) run() {
-	tick := time.NewTicker(2 * clientPause)
+// lane is a connection of a client.
+type lane struct {
+	*redisConn
+	added map[*digitSum][]int // the acknowledged digits of this connection
+}
+
+// run does random actions with a pause, until end is closed.
+func (c *redisClient) run(end <-chan struct{}, pause time.Duration, actions ...func() error) {
+	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	defer c.disconnect()
 	for n := 1; ; n++ {
 		select {
 		case <-tick.C:
-		case <-c.end:
+		case <-end:
 			return
 		case <-c.m.t.Context().Done():
 			return
 		}
-		c.step()
+		if len(c.lanes) == 0 {
+			c.step(c.connect)
+		} else {
+			c.step(actions[c.rng.IntN(len(actions))])
+		}
 		if n%connectionSteps == 0 {
 			c.disconnect()
 		}
 	}
 }
 
-func (c *redisClient) disconnect() {
-	if c.conn != nil {
-		_ = c.conn.Close()
-	}
-	*c = redisClient{redisClients: c.redisClients, rng: c.rng}
-}
-
-// step connects, or sends some commands.
-func (c *redisClient) step() {
+// step does an action, and notes its error.
+func (c *redisClient) step(action func() error) {
 	c.stepping.RLock()
 	defer c.stepping.RUnlock()
 	defer c.steps.Add(1)
-	actions := []func() error{c.count, c.count, c.countTotal, c.transact, c.useMember, c.useMember, c.useSession, c.useSession}
-	if c.conn == nil {
-		actions = []func() error{c.connect}
-	}
-	if err := actions[c.rng.IntN(len(actions))](); err != nil {
+	if err := action(); err != nil {
 		c.mu.Lock()
 		c.failures[c.node.ID] = append(c.failures[c.node.ID], err.Error())
 		c.mu.Unlock()
@@ -317,12 +329,27 @@ func (c *redisClient) step() {
 }
 
 func (c *redisClient) connect() error {
-	c.node, c.added = c.m.nodes[c.rng.IntN(len(c.m.nodes))], map[*digitSum][]int{}
-	conn, err := c.m.dial(c.node)
-	if err == nil {
-		c.conn = newRedisConn(conn)
+	c.node = c.m.nodes[c.rng.IntN(len(c.m.nodes))]
+	for range lanes {
+		conn, err := c.m.dial(c.node)
+		if err != nil {
+			return err
+		}
+		c.lanes = append(c.lanes, &lane{newRedisConn(conn), map[*digitSum][]int{}})
 	}
-	return err
+	return nil
+}
+
+func (c *redisClient) disconnect() {
+	for _, l := range c.lanes {
+		_ = l.Close()
+	}
+	*c = redisClient{redisClients: c.redisClients, rng: c.rng}
+}
+
+// do sends a command over the first connection.
+func (c *redisClient) do(command ...string) ([]string, error) {
+	return c.lanes[0].do(redisTimeout, command...)
 }
 
 // outcomeOfCommand returns what the error of a command says about its write.
@@ -347,40 +374,34 @@ func (c *redisClient) report(problem error) {
 func (c *redisClient) drawSum() int { return min(bits.TrailingZeros64(c.rng.Uint64()), openSums-1) }
 
 // noteIncrement notes and judges the result of an increment.
-func (c *redisClient) noteIncrement(name string, s *digitSum, digit int, reply []string, before []int, err error) {
+func (c *redisClient) noteIncrement(name string, l *lane, s *digitSum, digit int, reply []string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.outcomes[digit] = outcomeOfCommand(err); err == nil {
-		c.report(s.acknowledge(digit, reply, before))
-		c.added[s] = append(c.added[s], digit)
+		c.report(s.acknowledge(digit, reply, l.added[s]))
+		l.added[s] = append(l.added[s], digit)
 		c.done[name]++
 	}
 }
 
-// count sends several increments of a counter at once, so that the node combines them.
-func (c *redisClient) count() error {
-	s, digits := c.takeDigits(c.drawSum(), 1+c.rng.IntN(4))
-	var commands [][]string
-	for _, digit := range digits {
-		commands = append(commands, []string{"INCRBY", s.key, fmt.Sprint(usermodel.Number(digit))})
-	}
-	if err := c.conn.send(redisTimeout, commands...); err != nil {
-		return err
-	}
-	var failed error
-	before := c.added[s]
-	for _, digit := range digits {
-		reply, err := c.conn.reply()
-		c.noteIncrement("INCRBY", s, digit, reply, before, err)
-		if failed = errors.Join(failed, err); err != nil && !isRedisError(err) {
-			break
+// count increments a counter over all connections at once, so that the node combines the increments.
+func (c *redisClient) count() (failed error) {
+	s, digits := c.takeDigits(c.drawSum(), lanes)
+	for i, l := range c.lanes {
+		if err := l.send(redisTimeout, []string{"INCRBY", s.key, fmt.Sprint(usermodel.Number(digits[i]))}); err != nil {
+			return err
 		}
+	}
+	for i, l := range c.lanes {
+		reply, err := l.reply()
+		c.noteIncrement("INCRBY", l, s, digits[i], reply, err)
+		failed = errors.Join(failed, err)
 	}
 	return failed
 }
 
 func (c *redisClient) countTotal() error {
-	_, err := c.conn.do(redisTimeout, "INCR", c.m.keys+"total")
+	_, err := c.do("INCR", c.m.keys+"total")
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.total[outcomeOfCommand(err)]++
@@ -390,18 +411,18 @@ func (c *redisClient) countTotal() error {
 
 // transact adds the same number to two fields of a hash, and sets its TTL, in one transaction.
 func (c *redisClient) transact() error {
-	if _, err := c.conn.do(redisTimeout, "MULTI"); err != nil {
+	if _, err := c.do("MULTI"); err != nil {
 		return err
 	}
 	s, digits := c.takeDigits(openSums+c.drawSum(), 1)
 	number, ttl := fmt.Sprint(usermodel.Number(digits[0])), fmt.Sprint(longSession.Milliseconds())
 	commands := [][]string{{"HINCRBY", s.key, "a", number}, {"HINCRBY", s.key, "b", number}, {"PEXPIRE", s.key, ttl}, {"EXEC"}}
-	err := c.conn.send(redisTimeout, commands...)
+	err := c.lanes[0].send(redisTimeout, commands...)
 	var reply []string
 	for i := 0; i < len(commands) && err == nil; i++ {
-		reply, err = c.conn.reply()
+		reply, err = c.lanes[0].reply()
 	}
-	c.noteIncrement("EXEC", s, digits[0], reply[:min(len(reply), 2)], c.added[s], err)
+	c.noteIncrement("EXEC", c.lanes[0], s, digits[0], reply[:min(len(reply), 2)], err)
 	return err
 }
 
@@ -448,7 +469,7 @@ func (c *redisClient) useSession() (err error) {
 // change sends a write of the entry in a slot. meaning says whether the write has found the entry, and what it has left of it.
 func (c *redisClient) change(slot **entry, meaning func(reply string) (found bool, after presence), command ...string) error {
 	e, began := *slot, time.Now()
-	reply, err := c.conn.do(redisTimeout, command...)
+	reply, err := c.do(command...)
 	took := time.Since(began)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -476,7 +497,7 @@ func (c *redisClient) change(slot **entry, meaning func(reply string) (found boo
 // lookUp sends a read, and judges its reply.
 func (c *redisClient) lookUp(judge func(reply []string, began time.Time) error, command ...string) error {
 	began := time.Now()
-	reply, err := c.conn.do(redisTimeout, command...)
+	reply, err := c.do(command...)
 	if err != nil {
 		return err
 	}
