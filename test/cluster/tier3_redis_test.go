@@ -36,6 +36,8 @@ const (
 	connectionSteps = 200
 	// openSums is the number of counters, and of hashes, that get increments at a time. Each is half as hot as the one before.
 	openSums = 6
+	// rushSums is the number of further counters for an orderly stop. The stopping node executes the increments of some of them.
+	rushSums = 64
 	// openEntries is the number of members, and of sessions, that a connection uses at a time.
 	openEntries = 3
 	// firstMembers makes a set larger than 4 KiB, from which on nodes send each other only its changes.
@@ -59,8 +61,8 @@ type redisClients struct {
 
 	mu       sync.Mutex // guards the fields below, and what they point to
 	sums     []*digitSum
-	open     [2 * openSums]*digitSum // counters, and then hashes
-	total    map[audit.Outcome]int   // the increments by 1 of one counter, which lasts through all faults
+	open     [2*openSums + rushSums]*digitSum // hashes, hot counters, and those for orderly stops
+	total    map[audit.Outcome]int            // the increments by 1 of one counter, which lasts through all faults
 	entries  []*entry
 	problems int                 // replies that have broken a promise
 	done     map[string]int      // acknowledged commands, by their names
@@ -85,7 +87,7 @@ func (m *isolated) startRedisClients(round int) *redisClients {
 	for i := range redisClientCount {
 		c := &redisClient{redisClients: r, rng: rand.New(rand.NewPCG(m.seed+uint64(round), uint64(100+i)))}
 		r.running.Go(func() {
-			c.run(r.end, 2*clientPause, c.count, c.countTotal, c.transact, c.useMember, c.useMember, c.useSession, c.useSession)
+			c.run(r.end, 2*clientPause, c.countHot, c.countTotal, c.transact, c.useMember, c.useMember, c.useSession, c.useSession)
 		})
 	}
 	m.t.Cleanup(r.running.Wait) // if the test ends early, its context stops them
@@ -114,19 +116,16 @@ func (r *redisClients) newEntry(set string) *entry {
 	return e
 }
 
-// takeDigits returns one of the open sums, and n of its digits that nobody has used.
-func (r *redisClients) takeDigits(i, n int) (s *digitSum, digits []int) {
+// takeDigit returns one of the open sums, and a digit of it that nobody has used.
+func (r *redisClients) takeDigit(i int) (s *digitSum, digit int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s = r.open[i]; s == nil || len(s.outcomes)+n > usermodel.MaxDigits {
-		s = &digitSum{key: fmt.Sprint(r.m.keys, "sum-", len(r.sums)), inTransactions: i >= openSums}
+	if s = r.open[i]; s == nil || len(s.outcomes) == usermodel.MaxDigits {
+		s = &digitSum{key: fmt.Sprint(r.m.keys, "sum-", len(r.sums)), inTransactions: i < openSums}
 		r.open[i], r.sums = s, append(r.sums, s)
 	}
-	for range n {
-		digits = append(digits, len(s.outcomes))
-		s.outcomes, s.replies = append(s.outcomes, audit.Unknown), append(s.replies, 0)
-	}
-	return s, digits
+	s.outcomes, s.replies = append(s.outcomes, audit.Unknown), append(s.replies, 0)
+	return s, len(s.outcomes) - 1
 }
 
 // awaitSteps waits until the clients have made that many more steps.
@@ -153,7 +152,7 @@ func (r *redisClients) failuresDuring(f func()) map[string][]string {
 	defer close(end)
 	for i := range rushClientCount {
 		c := &redisClient{redisClients: r, rng: rand.New(rand.NewPCG(r.m.seed, uint64(r.steps.Load())+uint64(i)))}
-		r.running.Go(func() { c.run(end, time.Millisecond, c.count, c.transact) })
+		r.running.Go(func() { c.run(end, time.Millisecond, c.countMany) })
 	}
 	r.awaitSteps(4 * rushClientCount)
 	f()
@@ -370,7 +369,7 @@ func (c *redisClient) report(problem error) {
 	}
 }
 
-// drawSum returns the index of an open counter.
+// drawSum returns a number below openSums, and most often 0.
 func (c *redisClient) drawSum() int { return min(bits.TrailingZeros64(c.rng.Uint64()), openSums-1) }
 
 // noteIncrement notes and judges the result of an increment.
@@ -384,17 +383,30 @@ func (c *redisClient) noteIncrement(name string, l *lane, s *digitSum, digit int
 	}
 }
 
-// count increments a counter over all connections at once, so that the node combines the increments.
-func (c *redisClient) count() (failed error) {
-	s, digits := c.takeDigits(c.drawSum(), lanes)
+// countHot increments one counter over all connections at once, so that the node combines the increments.
+func (c *redisClient) countHot() error {
+	i := openSums + c.drawSum()
+	return c.count(func() int { return i })
+}
+
+// countMany increments another counter over each connection.
+func (c *redisClient) countMany() error {
+	return c.count(func() int { return 2*openSums + c.rng.IntN(rushSums) })
+}
+
+// count sends an increment over each connection, and then reads the replies. choose returns the index of an open sum.
+func (c *redisClient) count(choose func() int) (failed error) {
+	var sums [lanes]*digitSum
+	var digits [lanes]int
 	for i, l := range c.lanes {
-		if err := l.send(redisTimeout, []string{"INCRBY", s.key, fmt.Sprint(usermodel.Number(digits[i]))}); err != nil {
+		sums[i], digits[i] = c.takeDigit(choose())
+		if err := l.send(redisTimeout, []string{"INCRBY", sums[i].key, fmt.Sprint(usermodel.Number(digits[i]))}); err != nil {
 			return err
 		}
 	}
 	for i, l := range c.lanes {
 		reply, err := l.reply()
-		c.noteIncrement("INCRBY", l, s, digits[i], reply, err)
+		c.noteIncrement("INCRBY", l, sums[i], digits[i], reply, err)
 		failed = errors.Join(failed, err)
 	}
 	return failed
@@ -414,15 +426,15 @@ func (c *redisClient) transact() error {
 	if _, err := c.do("MULTI"); err != nil {
 		return err
 	}
-	s, digits := c.takeDigits(openSums+c.drawSum(), 1)
-	number, ttl := fmt.Sprint(usermodel.Number(digits[0])), fmt.Sprint(longSession.Milliseconds())
+	s, digit := c.takeDigit(c.drawSum())
+	number, ttl := fmt.Sprint(usermodel.Number(digit)), fmt.Sprint(longSession.Milliseconds())
 	commands := [][]string{{"HINCRBY", s.key, "a", number}, {"HINCRBY", s.key, "b", number}, {"PEXPIRE", s.key, ttl}, {"EXEC"}}
 	err := c.lanes[0].send(redisTimeout, commands...)
 	var reply []string
 	for i := 0; i < len(commands) && err == nil; i++ {
 		reply, err = c.lanes[0].reply()
 	}
-	c.noteIncrement("EXEC", c.lanes[0], s, digits[0], reply[:min(len(reply), 2)], err)
+	c.noteIncrement("EXEC", c.lanes[0], s, digit, reply[:min(len(reply), 2)], err)
 	return err
 }
 

@@ -145,7 +145,7 @@ func TestTier3AnyFault(t *testing.T) {
 			redis.awaitSteps(operations)
 		}
 		await(50)
-		m.restartUnnoticed(rng.IntN(len(m.nodes)), redis)
+		m.restartUnnoticed(rng, redis)
 		for range 5 {
 			undo := m.anyFault(rng)
 			await(10 + rng.IntN([]int{60, 60, 1000}[rng.IntN(3)])) // some faults outlast the timeouts and the failure detection
@@ -159,12 +159,12 @@ func TestTier3AnyFault(t *testing.T) {
 	}
 }
 
-// restartUnnoticed restarts node i of a healthy cluster in order. No command of Redis may fail at another node because of the stop.
+// restartUnnoticed restarts a node of a healthy cluster in order. No command of Redis may fail at another node because of the stop.
 // A machine that stalls for seconds fails commands too, so the test fails only if that happens in several stops in a row.
-func (m *isolated) restartUnnoticed(i int, redis *redisClients) {
+func (m *isolated) restartUnnoticed(rng *rand.Rand, redis *redisClients) {
 	m.t.Helper()
 	const tries = 3
-	for range tries {
+	for _, i := range rng.Perm(len(m.nodes))[:tries] { // a node that has just started gets few forwards
 		awaitSettled(m.nodes)
 		failures := redis.failuresDuring(func() { m.shutDown(i) })
 		m.nodes[i].restart()
