@@ -3,7 +3,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -130,7 +132,7 @@ func (m *isolated) shutDown(i int) {
 func TestTier3AnyFault(t *testing.T) {
 	prepare := prepareMachines
 	if err := probeNamespaces(); err != nil || *tier3Loopback {
-		t.Logf("the nodes run on loopback; the error of namespaces is %v", err)
+		t.Logf("the nodes run on loopback: %v", cmp.Or(err, errors.New("the flag -tier3.loopback is set")))
 		prepare = prepareLoopback
 	}
 	m := prepare(t, 5)
@@ -148,7 +150,10 @@ func TestTier3AnyFault(t *testing.T) {
 		m.restartUnnoticed(rng, redis)
 		for range 5 {
 			undo := m.anyFault(rng)
-			await(10 + rng.IntN([]int{60, 60, 1000}[rng.IntN(3)])) // some faults outlast the timeouts and the failure detection
+			await(10 + rng.IntN(60))
+			if rng.IntN(3) == 0 { // the fault outlasts the timeouts and the failure detection
+				redis.awaitSteps(1000)
+			}
 			undo()
 			await(30 + rng.IntN(60))
 		}
