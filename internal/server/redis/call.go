@@ -184,6 +184,7 @@ func (t *traced) Take(reply *core.Reply) core.Flusher {
 func (r *request) Take(reply *core.Reply) core.Flusher {
 	c := r.call
 	r.result = reply.Result
+	r.noteDelay()
 	switch {
 	case r.result.Code == core.CodeOverloaded && r.repeat():
 		return nil

@@ -13,6 +13,9 @@ const (
 	maxRunning = 1024
 	minRunning = 8
 
+	// slowShare is the part of the timeout after which a command of a pipeline shows that the node is overloaded.
+	slowShare = 8
+
 	// maxQueued limits the calls of a connection that are neither sent nor packed. Each has about callBytes beside its data.
 	maxQueued = 4096
 	callBytes = 1 << 10

@@ -71,3 +71,18 @@ func TestOverload(t *testing.T) {
 		t.Errorf("%d bytes are still reserved", held)
 	}
 }
+
+// A pipeline runs fewer commands at a time when one of them was slow, before the node refuses any.
+func TestSlowCommandSlowsPipelineDown(t *testing.T) {
+	for _, tt := range []struct {
+		pipelined bool
+		took      time.Duration
+		want      int
+	}{{true, time.Second, maxRunning}, {true, 20 * time.Minute, 50}, {false, 20 * time.Minute, maxRunning}} {
+		s := &session{server: &Server{Options: Options{Limits: rules.Limits{Timeout: time.Hour}}}, window: maxRunning, running: 100}
+		r := &request{call: &call{session: s, pipelined: tt.pipelined}, since: time.Now().Add(-tt.took)}
+		if r.noteDelay(); s.window != tt.want {
+			t.Errorf("%+v: %d commands may run", tt, s.window)
+		}
+	}
+}
