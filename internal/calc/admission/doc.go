@@ -49,9 +49,9 @@
 //
 // # Client requests
 //
-// A shard limits its requests long before they reach the peer timeout, because each timeout causes
-// retries and more load. Work that has begun goes first. A request that has waited for half of its
-// timeout is refused.
+// A shard limits its running requests long before they reach the peer timeout, because each timeout causes
+// retries and more load. Work that has begun goes first. The other requests wait at the node that the client has called,
+// as long as they can still be answered in time (backlog.go).
 //
 // # Decisions
 //
@@ -62,7 +62,8 @@
 //   - The limit of running requests follows the fastest quarter of them. With the median or the
 //     p99, one slow peer would lower it. Requests to a slow peer would fill a fixed limit. CoDel
 //     does not help, because the queue is short if peers are slow.
-//   - Requests above the limits are refused at once. Without a limit for waiting ones, all would be
-//     late. Serving the newest first gains nothing, since those that wait are in time. If the node
+//   - The deadline of a request decides whether it may wait. A short queue refuses a burst that an idle cluster could
+//     serve. Serving the newest first would starve clients that wait for their replies. If the node
 //     read less from its sockets instead, nobody would know how long requests wait there.
+//   - An idle shard has a limit too. Otherwise a whole burst would reach the peers before the first request is slow.
 package admission

@@ -3,86 +3,111 @@ package admission
 import (
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const target = 100 * time.Millisecond
 
-// nextInterval ends an interval in which these numbers of requests were fast and slow. It
-// returns the decision about the next one, while none waits.
-func (l *RequestLimiter) nextInterval(now *time.Duration, fast, slow, running int) Decision {
-	for range fast {
-		l.Finished(target, true)
-	}
-	for range slow {
-		l.Finished(target+1, true)
-	}
-	*now += interval
-	return l.Admit(*now, running, 0)
+// shard has a limiter and a clock.
+type shard struct {
+	*RequestLimiter[*core.Request]
+	now time.Duration
 }
 
-func TestNoLimitWhileRequestsAreFast(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
-	for range 20 {
-		if got := l.nextInterval(&now, 25, 75, 9_999); got != Begin {
-			t.Fatalf("decision %d although a quarter of the requests is fast", got)
+func newShard(limit int) *shard {
+	s := &shard{RequestLimiter: NewRequestLimiter[*core.Request](MinRunning, 10_000), now: time.Second}
+	s.measure(s.now)
+	s.limit = limit
+	return s
+}
+
+// nextInterval ends an interval in which these numbers of requests were fast and slow, and at whose end others run.
+func (s *shard) nextInterval(fast, slow, running int) {
+	for range fast {
+		s.Finished(target, target)
+	}
+	for range slow {
+		s.Finished(target+1, target)
+	}
+	s.now += interval
+	s.running = running
+	s.measure(s.now)
+}
+
+// put returns a write that arrives now.
+func (s *shard) put(timeout time.Duration) *core.Request {
+	return &core.Request{Op: core.OpPut, Arrived: s.now, Deadline: s.now + timeout}
+}
+
+// fill lets n writes wait for a minute.
+func (s *shard) fill(t *testing.T, n int) {
+	t.Helper()
+	for range n {
+		if code := s.Add(s.now, s.put(time.Minute)); code != core.CodeOK {
+			t.Fatalf("a request gets %v while %d wait", code, len(s.waiting))
 		}
 	}
-	if l.nextInterval(&now, 25, 75, 10_000) != Wait || l.Limit() != 10_000 {
+}
+
+func TestLimitGrowsWhileRequestsAreFast(t *testing.T) {
+	s := newShard(IdleRunning)
+	for range 20 {
+		before := s.limit
+		if s.nextInterval(25, 75, before); s.limit != min(10_000, before+before/4) {
+			t.Fatalf("limit %d after %d, although a quarter of the requests is fast", s.limit, before)
+		}
+	}
+	if s.running = 9_999; !s.MayBegin(s.now) {
+		t.Error("a request may not begin below the limit")
+	}
+	if s.Began(); s.MayBegin(s.now) {
 		t.Error("more than maxRunning requests may run")
 	}
 }
 
 func TestOverloadHalvesRunningRequests(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
+	s := newShard(10_000)
 	for _, want := range []int{2000, 1000, 500, 250, 125, 62, MinRunning, MinRunning} {
-		l.nextInterval(&now, 24, 76, min(4000, l.Limit()))
-		if l.Limit() != want {
-			t.Fatalf("limit %d; want %d", l.Limit(), want)
+		if s.nextInterval(24, 76, min(4000, s.limit)); s.limit != want {
+			t.Fatalf("limit %d; want %d", s.limit, want)
 		}
 	}
-	if got := l.nextInterval(&now, 24, 76, MinRunning); got != Wait {
-		t.Errorf("decision %d at the limit", got)
+}
+
+// A limit that is not used shrinks, so that a burst does not begin all at once. A busy shard keeps places for requests to a slow peer.
+func TestUnusedLimitShrinks(t *testing.T) {
+	s := newShard(10_000)
+	if s.nextInterval(1000, 0, 10); s.limit != 1000 {
+		t.Errorf("limit %d while 1000 requests end in an interval", s.limit)
 	}
-	if got := l.nextInterval(&now, 24, 76, MinRunning-1); got != Begin {
-		t.Errorf("decision %d below the smallest limit", got)
-	}
-	intervals := 0
-	for ; l.Limit() < 10_000; intervals++ {
-		before := l.Limit()
-		l.nextInterval(&now, 100, 0, l.Limit())
-		if l.Limit() <= before || l.Limit() > before+before/4 && intervals > 0 {
-			t.Fatalf("limit %d after %d", l.Limit(), before)
-		}
-	}
-	if intervals < 10 || intervals > 40 {
-		t.Errorf("the limit ended after %d intervals", intervals)
+	s.now += time.Minute
+	if s.measure(s.now); s.limit != IdleRunning {
+		t.Errorf("limit %d after an idle minute", s.limit)
 	}
 }
 
 // TestLimitWhenNoRequestEnds checks that many running requests of which none ends count as an
 // overload.
 func TestLimitWhenNoRequestEnds(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
-	l.nextInterval(&now, 0, 0, 2*MinRunning-1)
-	if l.Limit() != 10_000 {
-		t.Errorf("limit %d with few running requests", l.Limit())
+	s := newShard(IdleRunning)
+	if s.nextInterval(0, 0, 2*MinRunning-1); s.limit < IdleRunning {
+		t.Errorf("limit %d with few running requests", s.limit)
 	}
-	l.nextInterval(&now, 0, 0, 1000)
-	if l.Limit() != 500 {
-		t.Errorf("limit %d with a thousand running requests that do not end; want 500", l.Limit())
+	if s.nextInterval(0, 0, 100); s.limit != 50 {
+		t.Errorf("limit %d with a hundred running requests that do not end; want 50", s.limit)
 	}
 }
 
-// TestLocalRequestsSetNoLimit checks that requests that ask no other node show that requests
-// end, and nothing else.
+// TestLocalRequestsSetNoLimit checks that requests without a target show that requests end, and nothing else.
 func TestLocalRequestsSetNoLimit(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
+	s := newShard(1000)
 	for range 30 {
 		for range 500 {
-			l.Finished(target, false)
+			s.Finished(target, 0)
 		}
-		if l.nextInterval(&now, 0, 0, 1000); l.Limit() != 10_000 {
-			t.Fatalf("limit %d although requests end", l.Limit())
+		if s.nextInterval(0, 0, 1000); s.limit < 1000 {
+			t.Fatalf("limit %d although requests end", s.limit)
 		}
 	}
 }
@@ -90,88 +115,92 @@ func TestLocalRequestsSetNoLimit(t *testing.T) {
 // TestFewSlowRequestsSetNoLimit checks that a few slow requests of an idle node are no
 // overload.
 func TestFewSlowRequestsSetNoLimit(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
+	s := newShard(IdleRunning)
 	for range 30 {
-		if l.nextInterval(&now, 0, minEnded/10, 8); l.Limit() != 10_000 {
-			t.Fatalf("limit %d", l.Limit())
+		if s.nextInterval(0, minEnded/10, 8); s.limit != IdleRunning {
+			t.Fatalf("limit %d", s.limit)
 		}
 	}
 }
 
-func TestLate(t *testing.T) {
-	for _, test := range []struct {
-		arrived, deadline time.Duration
-		want              bool
+func TestHowLongRequestsWait(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		slowest, beginWithin, patience time.Duration
+		want                           core.Code
 	}{
-		{9 * time.Second, 11 * time.Second, false},
-		{9*time.Second - 1, 11 * time.Second, true},
-		{10 * time.Second, 10 * time.Second, true},
-		{9 * time.Second, 10 * time.Second, true},
-		{time.Second, 9 * time.Second, true},
+		"a tenth is left for the way":          {0, time.Hour, 1800 * ms, core.CodeOverloaded},
+		"the time of slow requests is left":    {200 * ms, time.Hour, 1600 * ms, core.CodeOverloaded},
+		"at most half is left":                 {1500 * ms, time.Hour, 1000 * ms, core.CodeOverloaded},
+		"the same holds for the time to begin": {100 * ms, 500 * ms, 350 * ms, core.CodeTimeout},
 	} {
-		if got := Late(10*time.Second, test.arrived, test.deadline); got != test.want {
-			t.Errorf("arrived at %v, due at %v: late %v at 10s", test.arrived, test.deadline, got)
-		}
-		at := LateAt(test.arrived, test.deadline)
-		if test.deadline > test.arrived && (!Late(at, test.arrived, test.deadline) || Late(at-2, test.arrived, test.deadline)) {
-			t.Errorf("arrived at %v, due at %v: not late from %v on", test.arrived, test.deadline, at)
+		for waited, want := range map[time.Duration]core.Code{tt.patience: core.CodeOK, tt.patience + 1: tt.want} {
+			s := newShard(IdleRunning)
+			q := s.put(2 * time.Second)
+			q.BeginBy = s.now + tt.beginWithin
+			s.Began()
+			s.Add(s.now, q)
+			s.Finished(tt.slowest, target)
+			if got, code, _ := s.Next(s.now + waited); got != q || code != want {
+				t.Errorf("%s: %v after %v; want %v", name, code, waited, want)
+			}
 		}
 	}
 }
 
-// TestWaitingRequests checks that as many requests may wait as end within an interval, that
-// others are refused, and that the waiting ones begin first.
-func TestWaitingRequests(t *testing.T) {
-	l, now := NewRequestLimiter(target, 10_000), time.Second
-	l.nextInterval(&now, 0, 100, 200) // at most 100 may run
-	for range 20 {
-		for range 900 {
-			l.Finished(0, false)
-		}
-		l.nextInterval(&now, 100, 0, 100)
-	}
-	limit := l.Limit()
-	for _, test := range []struct {
-		running, waiting int
-		want             Decision
-	}{
-		{limit - 1, 0, Begin},
-		{limit - 1, 1, Wait},
-		{limit, 0, Wait},
-		{limit, 999, Wait},
-		{limit, 1000, Refuse},
-	} {
-		if got := l.Admit(now, test.running, test.waiting); got != test.want {
-			t.Errorf("%d running, %d waiting: decision %d; want %d", test.running, test.waiting, got, test.want)
+// Late requests are refused even if no place becomes free, and wherever they are in the queue.
+func TestRefuseLate(t *testing.T) {
+	s := newShard(0)
+	long, short := s.put(2*time.Second), s.put(time.Second)
+	s.Add(s.now, long)
+	s.Add(s.now, short)
+	for _, want := range []*core.Request{short, long} {
+		var refused []*core.Request
+		due := s.Due()
+		s.RefuseLate(due, func(q *core.Request, _ core.Code) { refused = append(refused, q) })
+		if len(refused) != 1 || refused[0] != want || due >= want.Deadline {
+			t.Fatalf("%d requests are refused at %v; want the one that is due at %v", len(refused), due, want.Deadline)
 		}
 	}
-	if l.MayBegin(now, limit) || !l.MayBegin(now, limit-1) {
-		t.Error("a waiting request may begin at the limit, or not below it")
-	}
-	now += 10 * interval // in which no request ended
-	for range 12 {
-		l.nextInterval(&now, 0, 0, 0)
-	}
-	limit = l.Limit()
-	if got := l.Admit(now, limit, MinRunning-1); got != Wait {
-		t.Errorf("decision %d; MinRunning requests may always wait", got)
-	}
-	if got := l.Admit(now, limit, MinRunning); got != Refuse {
-		t.Errorf("decision %d with MinRunning waiting requests while none ends", got)
+	if s.Due() != core.Never {
+		t.Error("an empty queue is due")
 	}
 }
 
-func TestCapacity(t *testing.T) {
-	l := NewRequestLimiter(target, 1000)
-	for _, test := range []struct{ running, waiting, want int }{
-		{0, 0, 1000 + MinRunning},
-		{900, 0, 100 + MinRunning},
-		{1000, 10, MinRunning - 10},
-		{1000, MinRunning, 0},
-		{1100, 2 * MinRunning, 0},
-	} {
-		if got := l.Capacity(test.running, test.waiting); got != test.want {
-			t.Errorf("%d running, %d waiting: capacity for %d; want %d", test.running, test.waiting, got, test.want)
+// A request that would wait for too long is refused at once, but only when the rate of the shard is known.
+func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
+	s := newShard(MinRunning)
+	s.fill(t, 1000)
+	s.nextInterval(1, 0, MinRunning)
+	if !s.Backlog(s.now).Accepts(0, time.Second) {
+		t.Error("a request is refused by the rate of a shard that has just been idle")
+	}
+	for range 10 {
+		s.nextInterval(100, 0, MinRunning)
+	}
+	s.nextInterval(0, 0, MinRunning) // a pause does not count much; the queue takes about a second
+	for timeout, want := range map[time.Duration]core.Code{time.Second: core.CodeOverloaded, 1500 * time.Millisecond: core.CodeOK} {
+		if accepts, got := s.Backlog(s.now).Accepts(0, timeout), s.Add(s.now, s.put(timeout)); got != want || accepts != (want == core.CodeOK) {
+			t.Errorf("a request with a timeout of %v gets %v, and the backlog accepts it: %v; want %v", timeout, got, accepts, want)
 		}
+	}
+	if s.Backlog(s.now).Accepts(500, 1500*time.Millisecond) {
+		t.Error("the requests that come first do not count")
+	}
+	q := s.put(2 * time.Second)
+	q.BeginBy = s.now + 500*time.Millisecond
+	if got := s.Add(s.now, q); got != core.CodeTimeout {
+		t.Errorf("a write that cannot begin in time gets %v", got)
+	}
+}
+
+func TestWaitingRequestsAreBounded(t *testing.T) {
+	s := newShard(MinRunning)
+	s.fill(t, MaxWaiting)
+	if s.Backlog(s.now).Accepts(0, time.Minute) || s.Add(s.now, s.put(time.Minute)) != core.CodeOverloaded {
+		t.Error("more than MaxWaiting requests may wait")
+	}
+	if s.MayBegin(s.now) {
+		t.Error("a new request may pass those that wait")
 	}
 }

@@ -5,11 +5,11 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 // limitFamilies returns the metrics of limits and queues. make docs copies this list of the values of
 // the label limit:
 //
-//   - client_queue: 4096 client requests wait for one event loop, or fewer if its shard is overloaded.
+//   - client_queue: 16384 client requests wait for one shard, or so many that a new one would miss its deadline.
 //     The client gets the error overloaded.
 //   - requests: 16384 client requests run in one shard. The client gets the error overloaded.
-//   - under_way: Client requests are slow, and a shard has as many running and waiting requests as it
-//     can answer soon. The client gets the error overloaded.
+//   - under_way: The same as client_queue, if the shard itself notices it. A write that could not
+//     begin within the time that its client allows gets the error timeout.
 //   - peer_queue: 16384 requests of peers wait for one event loop. The peer asks another node.
 //   - outbox: 8192 requests and answers, or 64 MiB, wait to be sent to one peer. Further ones are
 //     dropped, and another node is asked.

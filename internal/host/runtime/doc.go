@@ -18,8 +18,8 @@
 // # Limits
 //
 // The queues for requests of clients and of peers are limited. Above the limit a client gets the error
-// overloaded at once, and a peer gets a refusal. Replies, completions and views are always accepted,
-// because the requests that they belong to are limited.
+// overloaded at once, and a peer gets a refusal. A client also gets that error if the backlog of the shard is too long for its
+// timeout. Replies, completions and views are always accepted, because the requests that they belong to are limited.
 //
 // # Decisions
 //

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -22,8 +23,8 @@ type machine interface {
 	Next() (time.Duration, bool)
 	EndBatch() uint64
 	Count(to *core.Counters)
-	// Capacity returns how many client requests may wait in the queue.
-	Capacity() int
+	// Backlog says which client requests may wait in the queue.
+	Backlog(now core.Now) admission.Backlog
 	// Stop writes state for the next start. more reports that it must be called again after a
 	// batch.
 	Stop(out *core.Out) (more bool)
@@ -234,7 +235,7 @@ func (l *loop) drain(to *outbound) {
 	if at, ok := l.machine.Next(); ok && at <= now.Mono {
 		l.machine.Tick(now, out)
 	}
-	l.queue.stepped(n, l.machine.Capacity())
+	l.queue.stepped(n, l.machine.Backlog(now))
 	l.check(l.carryOut(out))
 	if l.drained != nil && l.clients == 0 && !l.queue.hasClients() {
 		close(l.drained)

@@ -129,13 +129,12 @@ func TestGoodputUnderOverload(t *testing.T) {
 }
 
 // TestCallersThatWaitAreServed runs more callers than a cluster serves at once, each with one
-// request at a time. All are served, with delays. Only at the start, while the cluster measures
-// its capacity, are some requests refused.
+// request at a time. All are served, with delays.
 func TestCallersThatWaitAreServed(t *testing.T) {
 	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
-		const callers, each = 1500, 60
-		const timeout = 500 * time.Millisecond
+		const callers, each = 5000, 10
+		const timeout = time.Second
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
 		results := make(chan core.Result)
 		began := time.Now()
@@ -156,7 +155,7 @@ func TestCallersThatWaitAreServed(t *testing.T) {
 		}
 		took := time.Since(began)
 		t.Logf("%d callers: %.0f/s ok of %d/s, %d overloaded, %d other", callers, float64(o.ok)/took.Seconds(), capacity, o.overloaded, o.other)
-		if o.overloaded > callers*each/20 || o.other > 0 {
+		if o.overloaded > 0 || o.other > 0 {
 			t.Errorf("%d requests were refused and %d failed of %d", o.overloaded, o.other, callers*each)
 		}
 	})

@@ -3,24 +3,25 @@ package runtime
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // The limits of one loop's queue.
 const (
-	// maxClients is the maximum number of client requests that wait for a loop. At a few
-	// microseconds each, they take some tens of milliseconds. An overloaded shard accepts fewer.
-	maxClients = 4096
+	// maxClients is the maximum number of client requests that wait for a loop. Those that wait in its
+	// shard count too.
+	maxClients = admission.MaxWaiting
 
 	// minClients is the part of each drain that is reserved for client requests. Messages of
 	// peers go first, and must not keep all clients waiting.
 	minClients = node.MaxDrain / 8
 
-	// maxPeers is the maximum number of requests of peers that wait for a loop. It is higher
-	// than maxClients, because dropping such a request wastes the work that the peer has already
-	// done.
+	// maxPeers is the maximum number of requests of peers that wait for a loop. Peers send far fewer,
+	// because requests of clients wait at the node that the client has called.
 	maxPeers = 16384
 )
 
@@ -29,19 +30,19 @@ const (
 type queue struct {
 	wake  chan struct{} // capacity 1; has an element if there may be inputs
 	fresh atomic.Bool   // inputs were added since the latest take; written with mu locked
-	full  atomic.Bool   // client requests are refused because too many wait; written with mu locked
+	busy  atomic.Bool   // so many client requests wait that new ones may be refused; written with mu locked
 
 	mu                   sync.Mutex // guards the fields below
 	inputs               []input    // all except client requests and reads of rows
 	clients              []*core.Request
 	peerRows, clientRows rowList
-	limit                int    // client requests that may wait, at most maxClients
-	waiting              inputs // added and not stepped yet
-	synced               uint64 // the latest durable batch
-	taken                uint64 // the latest durable batch that the loop has taken
-	failure              error  // the error of a commit
-	draining             bool   // client requests are refused because the node is shutting down
-	closed               bool   // nothing is accepted, because the loop has ended
+	backlog              admission.Backlog // of the machine, after its latest drain
+	waiting              inputs            // added and not stepped yet
+	synced               uint64            // the latest durable batch
+	taken                uint64            // the latest durable batch that the loop has taken
+	failure              error             // the error of a commit
+	draining             bool              // client requests are refused because the node is shutting down
+	closed               bool              // nothing is accepted, because the loop has ended
 }
 
 // inputs counts inputs without the reads of rows: all of them, client requests, and requests of peers.
@@ -55,19 +56,32 @@ type input struct {
 }
 
 func newQueue() *queue {
-	return &queue{wake: make(chan struct{}, 1), limit: maxClients, peerRows: rowList{free: peerRowReads}, clientRows: rowList{free: clientRowReads}}
+	return &queue{
+		wake: make(chan struct{}, 1), backlog: admission.Backlog{Free: maxClients},
+		peerRows: rowList{free: peerRowReads}, clientRows: rowList{free: clientRowReads},
+	}
+}
+
+// isTooLongFor reports whether so many client requests wait that a new one with this timeout must be refused.
+func (q *queue) isTooLongFor(timeout time.Duration) bool {
+	if !q.busy.Load() {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.backlog.Accepts(q.waiting.clients, timeout)
 }
 
 // addRequest adds a client's request. It returns false if too many wait, or if the node stops.
 func (q *queue) addRequest(r *core.Request) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed || q.draining || q.waiting.clients >= q.limit {
+	if q.closed || q.draining || q.waiting.clients >= q.backlog.Free {
 		return false
 	}
 	q.clients = append(q.clients, r)
-	if q.waiting.clients++; q.waiting.clients >= q.limit {
-		q.full.Store(true)
+	if q.waiting.clients++; q.waiting.clients >= q.backlog.Free {
+		q.busy.Store(true)
 	}
 	q.added()
 	return true
@@ -172,16 +186,15 @@ func (q *queue) take(left, spare *lists) (synced uint64, err error) {
 	return q.synced, q.failure
 }
 
-// stepped removes n inputs from the counts. capacity is the number of client requests that may
-// wait from now on.
-func (q *queue) stepped(n inputs, capacity int) {
+// stepped removes n inputs from the counts. The backlog decides about client requests from now on.
+func (q *queue) stepped(n inputs, b admission.Backlog) {
 	q.mu.Lock()
 	q.waiting.all -= n.all
 	q.waiting.clients -= n.clients
 	q.waiting.peers -= n.peers
-	q.limit = min(capacity, maxClients)
-	if full := q.waiting.clients >= q.limit; full != q.full.Load() {
-		q.full.Store(full)
+	q.backlog = b
+	if busy := b.IsLong() || q.waiting.clients >= b.Free; busy != q.busy.Load() {
+		q.busy.Store(busy)
 	}
 	q.mu.Unlock()
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -32,9 +33,9 @@ func (r *recorder) Deliver(_ core.Now, e *core.Envelope, _ *core.Out) {
 func (r *recorder) SendFailed(_ core.Now, e *core.Envelope, _ *core.Out) {
 	r.steps = append(r.steps, fmt.Sprintf("unsent %d to %s", uint64(e.Req), e.To))
 }
-func (r *recorder) Next() (time.Duration, bool) { return 0, false }
-func (r *recorder) EndBatch() uint64            { return 0 }
-func (r *recorder) Capacity() int               { return r.capacity }
+func (r *recorder) Next() (time.Duration, bool)        { return 0, false }
+func (r *recorder) EndBatch() uint64                   { return 0 }
+func (r *recorder) Backlog(core.Now) admission.Backlog { return admission.Backlog{Free: r.capacity} }
 
 // clients returns the number of client requests.
 func (r *recorder) clients() (n int) {
@@ -100,13 +101,13 @@ func TestQueuesAreBounded(t *testing.T) {
 	if l.queue.addRequest(&core.Request{}) {
 		t.Error("more client requests wait than maxClients")
 	}
-	if !l.queue.full.Load() {
+	if !l.queue.isTooLongFor(time.Minute) {
 		t.Error("the queue does not show that it is full")
 	}
 	for l.queue.length().clients > 0 {
 		l.drain(new(outbound))
 	}
-	if l.queue.full.Load() {
+	if l.queue.isTooLongFor(time.Minute) {
 		t.Error("the queue is empty and still shows that it is full")
 	}
 	l.fill(t, 10, maxPeers, 3*maxPeers)

@@ -19,7 +19,7 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 		r.refuseRequest(q, core.CodeTimeout)
 		return
 	}
-	shard, code := r.shardOf(q.Position())
+	shard, code := r.shardOf(q.Op, q.Position(), timeout)
 	switch {
 	case code != core.CodeOK:
 		r.refuseRequest(q, code)
@@ -43,19 +43,19 @@ func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
 	}
 }
 
-// Refuses returns the error code with which a request for this key would be refused now, and
+// Refuses returns the error code with which a request for this key and with this timeout would be refused now, and
 // counts the refusal. It returns CodeOK if the request would be accepted.
-func (r *Runtime) Refuses(op core.Op, key core.Key) core.Code {
-	_, code := r.shardOf(key.Position())
+func (r *Runtime) Refuses(op core.Op, key core.Key, timeout time.Duration) core.Code {
+	_, code := r.shardOf(op, key.Position(), timeout)
 	if code != core.CodeOK {
 		r.refused.count(op, code)
 	}
 	return code
 }
 
-// shardOf returns the shard of a position and CodeOK, or the reason why it accepts no client
-// requests. node.Shard.Capacity decides how many a shard accepts.
-func (r *Runtime) shardOf(at ring.Position) (*loop, core.Code) {
+// shardOf returns the shard of a position and CodeOK, or the reason why it does not accept a client's
+// request. Requests for guarded keys do not wait behind the backlog of the others.
+func (r *Runtime) shardOf(op core.Op, at ring.Position, timeout time.Duration) (*loop, core.Code) {
 	l := r.view.Load().ReadLayout()
 	switch {
 	case r.draining.Load():
@@ -64,7 +64,7 @@ func (r *Runtime) shardOf(at ring.Position) (*loop, core.Code) {
 		return nil, core.CodeNotReady
 	}
 	shard := r.shards[int(l.At(at))%len(r.shards)]
-	if shard.queue.full.Load() {
+	if shard.queue.isTooLongFor(timeout) && !op.IsGuarded() {
 		return nil, core.CodeOverloaded
 	}
 	return shard, core.CodeOK

@@ -105,6 +105,8 @@ type Config struct {
 	// DigestBytes is the size from which a read sends the digest of this node's set, so that owners need not send an equal one.
 	// From this size on, a change also sends only its difference. 0 means the default.
 	DigestBytes int
+	// MaxRunning limits the requests of clients that a shard runs at a time, so that tests can make them wait. 0 means the default.
+	MaxRunning int
 }
 
 // Shard says which shard a Coordinator belongs to.
@@ -143,11 +145,11 @@ type Coordinator struct {
 	// quorum is the memory in which request.quorum describes a request.
 	quorum quorum.Quorum
 
-	limiter *admission.RequestLimiter
-	// queue has the requests that wait for the limiter, and unagreed those that wait until the members agree on a format.
-	queue, unagreed queue
-	clock           ownClock
-	increments      increments
+	limiter *admission.RequestLimiter[*core.Request]
+	// unagreed has the requests that wait until the members agree on a format.
+	unagreed   queue
+	clock      ownClock
+	increments increments
 
 	turns    turns
 	executed executions
@@ -198,7 +200,7 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		firstPulls: make(map[id.Node]firstPull),
 		clock:      ownClock{unknownSince: core.Never},
 		bulk:       bulk{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
-		limiter:    admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
+		limiter:    newLimiter(c),
 	}
 }
 
@@ -244,7 +246,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.increments.due(), c.timers.due())
+	at := min(c.limiter.Due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.steps.due(), c.increments.due(), c.timers.due())
 	at = min(at, c.postponedDue())
 	return at, at != core.Never
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
@@ -421,8 +422,9 @@ func TestTooManyRequestsAreOverloaded(t *testing.T) {
 	long.Only(t)
 	b := newBench(t, "a", 3)
 	key := b.key(true)
-	for range maxRequests {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key), Deadline: b.now.Mono + time.Second}, &b.out)
+	const most = admission.IdleRunning + admission.MaxWaiting
+	for range most {
+		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	b.collect()
 	b.silent()
@@ -431,7 +433,7 @@ func TestTooManyRequestsAreOverloaded(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	b.pass(time.Second)
-	if len(b.replies) != maxRequests || b.Active() != 0 {
+	if len(b.replies) != most || b.Active() != 0 {
 		t.Errorf("%d replies, %d slots open", len(b.replies), b.Active())
 	}
 }

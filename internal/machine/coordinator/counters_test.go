@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -187,9 +188,13 @@ func TestLimitsAreCounted(t *testing.T) {
 	want(core.LimitSiblings, 1)
 	b = newBench(t, "a", 3)
 	for range maxRequests + 2 {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second}, &b.out)
+		b.admit(b.now, &core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	want(core.LimitRequests, 2)
+	for range admission.MaxWaiting + 3 {
+		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey("k"), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
+	}
+	want(core.LimitUnderWay, 3)
 	b = newBench(t, "d", 6).repairing(1)
 	for range 2 {
 		b.get(b.key(false), core.Options{})

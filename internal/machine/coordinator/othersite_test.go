@@ -52,7 +52,7 @@ func TestEmptySiteAsksTheOtherOne(t *testing.T) {
 func TestEmptySiteAnswersAlone(t *testing.T) {
 	for _, others := range []core.Status{core.Dead, core.Alive} {
 		b := readInEmptySite(t, others)
-		for others == core.Alive && b.running() > 0 {
+		for others == core.Alive && b.limiter.Running() > 0 {
 			b.pass(10 * time.Millisecond)
 		}
 		if r := b.result(); r.Code != core.CodeNotFound {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// queue has the requests of clients that may not begin yet, in the order of their arrival. Nothing of
-// them is done, and only their clients know of them.
+// newLimiter returns the limiter for the requests of this node's clients. Forwarded writes neither wait nor count, because the
+// limiter of their sender has admitted them. If they counted, they could keep this node's clients waiting for ever.
+func newLimiter(c Config) *admission.RequestLimiter[*core.Request] {
+	return admission.NewRequestLimiter[*core.Request](admission.MinRunning, cmp.Or(c.MaxRunning, maxRequests))
+}
+
+// queue has requests of clients that wait for something else than the limiter, in the order of their arrival. Nothing of
+// them is done, and only their clients know of them. Each waits for at most half of its time.
 type queue struct {
 	waiting []*core.Request
 	// lateAt is the earliest Mono at which one of the requests may be late.
@@ -17,9 +24,12 @@ type queue struct {
 }
 
 func (q *queue) add(r *core.Request) {
-	q.lateAt = min(q.due(), admission.LateAt(r.Arrived, r.Deadline))
+	q.lateAt = min(q.due(), lateAt(r))
 	q.waiting = append(q.waiting, r)
 }
+
+// lateAt returns the Mono at which a request has waited for more than half of its time.
+func lateAt(r *core.Request) time.Duration { return r.Arrived + (r.Deadline-r.Arrived)/2 + 1 }
 
 // due returns when a request may be late.
 func (q *queue) due() time.Duration {
@@ -41,41 +51,54 @@ func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 	}
 }
 
-// submit asks the limiter what happens to a request.
+// submit starts a request, or lets it wait for the limiter. The clock is checked before the wait too, because the expiry of a
+// write was computed when it arrived.
 func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
-	switch c.limiter.Admit(now.Mono, c.running(), len(c.queue.waiting)) {
-	case admission.Begin:
+	switch {
+	case c.limiter.MayBegin(now.Mono):
 		c.admit(now, q, out)
-	case admission.Wait:
-		c.queue.add(q)
-	case admission.Refuse:
-		c.counters.Limits[core.LimitUnderWay]++
-		c.refuseRequest(q, core.CodeOverloaded, out)
+	case c.checkReady(now, q, out):
+		if code := c.limiter.Add(now.Mono, q); code != core.CodeOK {
+			c.counters.Limits[core.LimitUnderWay]++
+			c.refuseRequest(q, code, out)
+		}
 	}
 }
 
 // admit gives a client's request a slot and starts it, unless it is late by now or must wait for the cluster.
 func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
+	if !c.checkReady(now, q, out) || hasGivenUp(q, out) {
+		return
+	}
+	r := c.prepare(now, q)
+	if r == nil {
+		c.refuseRequest(q, core.CodeOverloaded, out)
+		return
+	}
+	if r.limited = q.Op != core.OpWatch; r.limited {
+		c.limiter.Began()
+	}
+	r.run(now, then(route), out)
+}
+
+// checkReady reports whether a request could begin. If not, it refuses the request, or lets it wait for the cluster.
+func (c *Coordinator) checkReady(now core.Now, q *core.Request, out *core.Out) bool {
 	may := c.mayBegin(now, q)
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, core.CodeNotReady, out)
-	case admission.Late(now.Mono, q.Arrived, q.Deadline):
-		c.counters.ExpiredRequests++
-		c.refuseRequest(q, core.CodeOverloaded, out)
+	case c.Backlog(now).IsLate(now.Mono, q.Arrived, q.Deadline):
+		c.refuseExpired(q, core.CodeOverloaded, out)
 	case may == core.CodeUnsupported:
 		c.refuseUnsupported(q, out)
 	case may == core.CodeNotReady:
 		c.awaitClock(now, q, out)
 	case may != core.CodeOK:
 		c.refuseRequest(q, may, out)
-	case !hasGivenUp(q, out):
-		if r := c.prepare(now, q); r != nil {
-			r.run(now, then(route), out)
-		} else {
-			c.refuseRequest(q, core.CodeOverloaded, out)
-		}
+	default:
+		return true
 	}
+	return false
 }
 
 // hasGivenUp asks the client of a request that is about to begin whether it still waits. If not, a reply lets its receiver
@@ -144,17 +167,21 @@ func (c *Coordinator) submitAgreed(now core.Now, out *core.Out) {
 
 // admitQueued admits the requests that wait, as far as the limit allows it.
 func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
-	n := 0
-	for n < len(c.queue.waiting) && c.limiter.MayBegin(now.Mono, c.running()) {
-		c.admit(now, c.queue.waiting[n], out)
-		n++
+	for {
+		switch q, code, ok := c.limiter.Next(now.Mono); {
+		case !ok:
+			return
+		case code == core.CodeOK:
+			c.admit(now, q, out)
+		default:
+			c.refuseExpired(q, code, out)
+		}
 	}
-	c.queue.waiting = slices.Delete(c.queue.waiting, 0, n)
 }
 
 // refuseLate refuses the requests that have waited for too long.
 func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
-	c.counters.ExpiredRequests += c.queue.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeOverloaded, out) })
+	c.limiter.RefuseLate(now.Mono, func(q *core.Request, code core.Code) { c.refuseExpired(q, code, out) })
 	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
 	c.unagreed.refuseLate(now, func(q *core.Request) {
 		code := core.CodeTimeout
@@ -173,7 +200,7 @@ func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) 
 	waiting := q.waiting
 	q.waiting = waiting[:0]
 	for _, r := range waiting {
-		if admission.Late(now.Mono, r.Arrived, r.Deadline) {
+		if lateAt(r) <= now.Mono {
 			n++
 			refuse(r)
 		} else {
@@ -189,9 +216,15 @@ func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.O
 	c.answerClient(q, core.NotExecuted(code), out)
 }
 
+// refuseExpired is refuseRequest for a request that has waited for too long.
+func (c *Coordinator) refuseExpired(q *core.Request, code core.Code, out *core.Out) {
+	c.counters.ExpiredRequests++
+	c.refuseRequest(q, code, out)
+}
+
 // allWaiting returns the lists of the requests that have not begun.
 func (c *Coordinator) allWaiting() [6][]*core.Request {
-	return [...][]*core.Request{c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
+	return [...][]*core.Request{c.limiter.Waiting(), c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
 }
 
 // Abandon answers all clients that wait, since the node stops.
@@ -217,8 +250,8 @@ func (c *Coordinator) HasClients() bool {
 	return queued > 0 || slices.ContainsFunc(c.slots, func(r *request) bool { return r.isRunning() && !r.replied && r.from == nil })
 }
 
-// running returns how many requests have begun and are not answered, without the steps of watches.
-func (c *Coordinator) running() int { return c.Active() - c.background - c.steps.running }
+// Backlog returns what decides whether a new request may wait.
+func (c *Coordinator) Backlog(now core.Now) admission.Backlog { return c.limiter.Backlog(now.Mono) }
 
-// Capacity returns how many requests may come in before others end.
-func (c *Coordinator) Capacity() int { return c.limiter.Capacity(c.running(), len(c.queue.waiting)) }
+// Waiting returns the number of requests that wait for the limiter.
+func (c *Coordinator) Waiting() int { return len(c.limiter.Waiting()) }

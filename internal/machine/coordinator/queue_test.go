@@ -10,10 +10,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// newQueueBench returns a bench that runs up to n requests at a time, and lets n more wait.
+// newQueueBench returns a bench that runs up to n requests at a time.
 func newQueueBench(t *testing.T, n int) *bench {
 	b := newBench(t, "a", 3)
-	b.limiter = admission.NewRequestLimiter(30*ms, n)
+	b.limiter = newLimiter(Config{MaxRunning: n})
 	return b
 }
 
@@ -65,58 +65,106 @@ func (b *bench) wantReplies(want map[core.ReqID]core.Code) {
 }
 
 // TestRequestsAboveTheLimitWait checks that requests above the limit start in order when others
-// end. Nothing is written for them before that. If too many wait, further ones are refused.
+// end. Nothing is written for them before that.
 func TestRequestsAboveTheLimitWait(t *testing.T) {
 	b := newQueueBench(t, 2)
-	for n := 1; n <= 5; n++ {
+	for n := 1; n <= 4; n++ {
 		b.submitPut(n, 2*time.Second)
 	}
-	b.wantReplies(map[core.ReqID]core.Code{5: core.CodeOverloaded})
-	if got := b.started(); got != " key-1 key-2" || len(b.queue.waiting) != 2 || b.Capacity() != 0 {
-		t.Fatalf("%s have started, %d wait, the capacity is %d", got, len(b.queue.waiting), b.Capacity())
+	b.wantReplies(map[core.ReqID]core.Code{})
+	if got := b.started(); got != " key-1 key-2" || b.Waiting() != 2 {
+		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
 	b.finish(2)
 	b.wantReplies(map[core.ReqID]core.Code{2: core.CodeOK})
-	if got := b.started(); got != " key-1 key-2 key-3" || len(b.queue.waiting) != 1 || b.Capacity() != 1 {
-		t.Fatalf("%s have started, %d wait, the capacity is %d", got, len(b.queue.waiting), b.Capacity())
+	if got := b.started(); got != " key-1 key-2 key-3" || b.Waiting() != 1 {
+		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
-	b.submitPut(6, 2*time.Second) // behind the one that waits
+	b.submitPut(5, 2*time.Second) // behind the one that waits
 	b.finish(1)
 	b.finish(3)
 	b.wantReplies(map[core.ReqID]core.Code{1: core.CodeOK, 3: core.CodeOK})
 	b.finish(4)
-	b.finish(6)
-	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOK, 6: core.CodeOK})
-	if len(b.queue.waiting) != 0 || b.Capacity() != 4 {
-		t.Errorf("%d wait, the capacity is %d", len(b.queue.waiting), b.Capacity())
+	b.finish(5)
+	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOK, 5: core.CodeOK})
+	if b.Waiting() != 0 || b.limiter.Running() != 0 {
+		t.Errorf("%d wait, %d run", b.Waiting(), b.limiter.Running())
 	}
 }
 
-// TestLongWaitsAreRefused checks that a request is refused when it has waited for half of its
-// time. So the answer reaches the client before its timeout.
+// An idle shard begins only a part of a burst, and refuses nothing.
+func TestBurstWaits(t *testing.T) {
+	b := newBench(t, "a", 3)
+	const burst = 1000
+	for n := range burst {
+		b.submitPut(n, 2*time.Second)
+	}
+	if b.wantReplies(map[core.ReqID]core.Code{}); b.Active() != admission.IdleRunning || b.Waiting() != burst-admission.IdleRunning {
+		t.Errorf("%d run, %d wait", b.Active(), b.Waiting())
+	}
+}
+
+// A request begins after it has waited for most of its time, if requests are fast.
+func TestRequestWaitsWhileItCanBeAnswered(t *testing.T) {
+	b := newQueueBench(t, 1)
+	const last = 35
+	for n := 1; n <= last; n++ {
+		b.submitPut(n, 2*time.Second)
+	}
+	for n := 1; n <= last; n++ {
+		b.pass(50 * ms)
+		b.finish(n)
+		b.wantReplies(map[core.ReqID]core.Code{core.ReqID(n): core.CodeOK})
+	}
+}
+
+// TestLongWaitsAreRefused checks that a request is refused when a tenth of its time is left. So the answer reaches the
+// client before its timeout.
 func TestLongWaitsAreRefused(t *testing.T) {
 	b := newQueueBench(t, 2)
 	b.submitPut(1, 4*time.Second)
 	b.submitPut(2, 4*time.Second)
-	b.submitPut(3, 3*time.Second)
+	b.submitPut(3, time.Second)
 	b.submitPut(4, 200*ms)
-	b.pass(100 * ms)
+	b.pass(180 * ms)
 	b.wantReplies(map[core.ReqID]core.Code{})
 	b.pass(1 * ms)
 	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOverloaded})
-	if due, ok := b.Next(); !ok || due > b.now.Mono+1500*ms {
-		t.Errorf("the next timer is at %v", due)
-	}
-	b.pass(1400 * ms)
+	b.pass(720 * ms)
 	b.wantReplies(map[core.ReqID]core.Code{3: core.CodeOverloaded})
 	var c core.Counters
-	if b.Count(&c); c.ExpiredRequests != 2 || len(b.queue.waiting) != 0 {
-		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, len(b.queue.waiting))
+	if b.Count(&c); c.ExpiredRequests != 2 || b.Waiting() != 0 {
+		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, b.Waiting())
 	}
 	for _, e := range b.sent {
 		if m, ok := e.Msg.(*core.Apply); ok && (m.Key.String() == "key-3" || m.Key.String() == "key-4") {
 			t.Errorf("%s was sent to %s", m.Key, e.To)
 		}
+	}
+}
+
+// A write does not wait beyond the time by which it must begin. Its sender learns that before, and may repeat it with more time.
+func TestWaitEndsBeforeBeginBy(t *testing.T) {
+	b := newQueueBench(t, 1)
+	b.submitPut(1, 2*time.Second)
+	b.submit(core.Request{Req: 2, Op: core.OpPut, Key: newKey("key-2"), Value: []byte("v"), BeginBy: b.now.Mono + 100*ms})
+	b.submitPut(3, 2*time.Second)
+	b.pass(99 * ms)
+	b.wantReplies(map[core.ReqID]core.Code{2: core.CodeTimeout})
+	b.finish(1)
+	if got := b.started(); got != " key-1 key-3" {
+		t.Errorf("%s have started", got)
+	}
+}
+
+// A write whose expiry was computed by a wrong clock is refused, even if the clock is right when its turn comes.
+func TestWrongClockIsRefusedBeforeTheWait(t *testing.T) {
+	b := newQueueBench(t, 1)
+	b.submitPut(1, 2*time.Second)
+	b.clockView(core.ClockWrong)
+	b.submit(b.ending())
+	if r := b.result(); r.Code != core.CodeWrongClock || b.Waiting() != 0 {
+		t.Errorf("%+v", r)
 	}
 }
 
@@ -145,12 +193,13 @@ func TestAbandonedRequestIsNotStarted(t *testing.T) {
 }
 
 // TestForwardsDoNotWait checks that a forward starts at once, because another node has already
-// admitted the request.
+// admitted the request. It does not keep this node's clients waiting either.
 func TestForwardsDoNotWait(t *testing.T) {
 	b := newQueueBench(t, 1)
 	for n := 1; n <= 2; n++ {
 		b.submitPut(n, 2*time.Second)
 	}
+	first := b.sent
 	b.sent = nil
 	b.Forward(b.now, &core.Envelope{
 		From: "b", To: "a", Cluster: 1, Req: 9, Deadline: b.now.Mono + time.Second, Stamp: b.Coordinator.view.Stamp(),
@@ -162,5 +211,9 @@ func TestForwardsDoNotWait(t *testing.T) {
 	b.collect()
 	if got := b.started(); got != " key-3" {
 		t.Errorf("%s have started; want the forward", got)
+	}
+	b.sent = append(b.sent, first...)
+	if b.finish(1); b.Waiting() != 0 {
+		t.Error("a request waits for the end of a forward")
 	}
 }

@@ -40,6 +40,8 @@ type request struct {
 	addsNothing bool
 	// standsIn is set if this node is no owner and can reach none, so that it writes into its hints.
 	standsIn bool
+	// limited is set if the limiter counts the request as running, until it is answered.
+	limited bool
 	// minted is set once this node has stored the version of the write.
 	minted bool
 	// replied is set if the request owes nobody a core.Result: it has sent one, or is background work. It may still be running.
@@ -201,8 +203,9 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	}
 	if r.Op == core.OpWatch {
 		c.steps.running--
-	} else {
-		c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)
+	}
+	if r.limited {
+		c.limiter.Finished(now.Mono-r.began, r.target())
 	}
 	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {
@@ -210,6 +213,14 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 		return
 	}
 	r.answerForward(now, result, out)
+}
+
+// target returns how long the request should take, or 0 if its time says nothing about the load of other nodes.
+func (r *request) target() time.Duration {
+	if len(r.calls.peers) == 0 || r.found.searches > 0 {
+		return 0
+	}
+	return r.c.config.PeerTimeout / fastShare
 }
 
 // noteReplied counts the request as background work from here on.
@@ -241,4 +252,5 @@ func (r *request) finish(now core.Now, result core.Result, out *core.Out) {
 	c.free = append(c.free, r.id.Slot())
 	invariant.Check(0 <= c.background && c.background <= c.Active(), "each request in the background has a slot")
 	invariant.Check(c.Active() > 0 || c.isIdle(), "without requests, no timer, search, probe, repair or comparison is left")
+	invariant.Check(c.limiter.Running() <= c.Active()-c.background, "the limiter counts only requests that are not answered")
 }

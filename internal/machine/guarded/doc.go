@@ -3,6 +3,7 @@
 // goroutines, locks, clock or IO. README.md has the protocol and its rules.
 //
 //	request.go   a client's request, which this node passes to the first live owner
+//	queue.go     how many of these requests run, while the others wait
 //	contact.go   whether a peer answers, and its clock
 //	round.go     the proposer: one round for all requests that wait for a key
 //	turn.go      a write that has lost again and again gets its turn

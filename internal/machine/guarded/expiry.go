@@ -37,11 +37,11 @@ func (r *request) retryExpiry(now core.Now, present *core.GuardedValue, out *cor
 	r.sent, r.proposed = 0, false
 	switch {
 	case !present.Exists():
-		r.end(core.CodeNotFound, present, out)
+		r.end(now, core.CodeNotFound, present, out)
 	case now.Mono >= r.Deadline:
-		r.end(core.CodeTimeout, nil, out)
+		r.end(now, core.CodeTimeout, nil, out)
 	case r.try+1 == maxExpiryTries:
-		r.end(core.CodeOverloaded, nil, out)
+		r.end(now, core.CodeOverloaded, nil, out)
 	default:
 		next := &request{
 			Request: r.Request, m: r.m, key: r.key, partition: r.partition, serial: r.serial, try: r.try + 1, clock: r.clock, began: now.Mono,

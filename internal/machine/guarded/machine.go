@@ -26,6 +26,8 @@ type Config struct {
 	PeerTimeout   time.Duration // for the first try of a question
 	// CompareInterval is the shortest pause between two searches for missed writes; 0: there are none.
 	CompareInterval time.Duration
+	// MaxRunning limits the requests of clients that run at a time, so that tests can make them wait. 0 means the default.
+	MaxRunning int
 }
 
 // Space limits what a node stores. Package replica implements it.
@@ -48,6 +50,7 @@ type Machine struct {
 	contacts  map[id.Node]*contact
 
 	// The requests of this node's clients.
+	limiter *admission.RequestLimiter[*request]
 	clients int
 	serial  uint64              // of the latest write
 	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
@@ -75,6 +78,8 @@ type Machine struct {
 
 	requests [core.Ops][core.Codes]uint64
 	counters core.GuardedCounters
+	refused  uint64 // requests that the limiter has not let wait
+	expired  uint64 // requests that have waited for too long
 }
 
 // New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
@@ -83,7 +88,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, promises: map[ring.Partition]core.Ballot{},
-		records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
+		records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
 	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
@@ -190,6 +195,7 @@ func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 
 // Tick does the work that is due.
 func (m *Machine) Tick(now core.Now, out *core.Out) {
+	m.limiter.RefuseLate(now.Mono, func(r *request, code core.Code) { r.expire(code, out) })
 	for t := m.nextTask(); t != nil && t.current().due <= now.Mono; t = m.nextTask() {
 		t.current().due = core.Never
 		t.wake(now, out)
@@ -203,22 +209,25 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 
 // Next returns when Tick is due, or core.Never.
 func (m *Machine) Next() time.Duration {
-	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep())
+	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep(), m.limiter.Due())
 	if t := m.nextTask(); t != nil {
 		at = min(at, t.current().due)
 	}
 	return at
 }
 
-// endStep ends each step. Requests get the answers of rounds here, because they may add to these rounds.
+// endStep ends each step. Requests get the answers of rounds here, because they may add to these rounds. Waiting
+// requests take the places of those that have ended.
 func (m *Machine) endStep(now core.Now, out *core.Out) {
-	for i := 0; i < len(m.answers); i++ {
-		if a := m.answers[i]; a.request.id != 0 {
-			a.request.answered(now, m.config.Self, &a.Proposed, out)
+	for more := true; more; more = m.admitNext(now, out) {
+		for i := 0; i < len(m.answers); i++ {
+			if a := m.answers[i]; a.request.id != 0 {
+				a.request.answered(now, m.config.Self, &a.Proposed, out)
+			}
 		}
+		clear(m.answers)
+		m.answers = m.answers[:0]
 	}
-	clear(m.answers)
-	m.answers = m.answers[:0]
 	if len(m.records.damaged) > 0 && m.damaged == 0 {
 		m.damaged = m.view.Acceptor
 	}
@@ -245,11 +254,15 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 
 // Count adds the counters since the start.
 func (m *Machine) Count(to *core.Counters) {
-	to.Add(&core.Counters{Requests: m.requests, Guarded: m.counters})
+	to.Add(&core.Counters{Requests: m.requests, Guarded: m.counters, ExpiredRequests: m.expired})
+	to.Limits[core.LimitUnderWay] += m.refused
 }
 
 // Abandon answers all waiting clients, because the node stops.
 func (m *Machine) Abandon(out *core.Out) {
+	for _, r := range m.limiter.Waiting() {
+		r.answer(core.CodeStopped, nil, out)
+	}
 	for _, req := range slices.Sorted(maps.Keys(m.tasks)) {
 		if t, ok := m.tasks[req].(interface{ abandon(*core.Out) }); ok {
 			t.abandon(out)

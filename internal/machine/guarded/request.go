@@ -22,6 +22,9 @@ const (
 	minPatience = 60 * time.Millisecond
 	maxPatience = time.Second
 
+	// tripsPerRequest is the number of round trips that a forwarded write may need.
+	tripsPerRequest = 4
+
 	// avoidFor is for how long requests avoid a node that has not answered, unless it is heard.
 	avoidFor = time.Second
 
@@ -68,7 +71,7 @@ type ownAnswer struct {
 	core.Proposed
 }
 
-// Submit starts a client's request.
+// Submit takes a client's request: it begins, waits or is refused.
 func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
@@ -77,14 +80,14 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 		m.finish(q, core.NotExecuted(core.CodeUnsupported), out)
 	case m.clients >= maxRequests:
 		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
-	case q.Op.IsWrite() && q.IsLate(now), q.Client != nil && !q.Client.Begins():
+	case q.Op == core.OpGuardedList && q.Client != nil && !q.Client.Begins():
 		m.finish(q, core.NotExecuted(core.CodeTimeout), out)
 	case q.Op == core.OpGuardedList:
 		m.list(now, q, out)
 	default:
 		r := &request{
 			Request: q, m: m, key: core.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
-			clock: now.Wall - now.Mono, began: now.Mono,
+			clock: now.Wall - now.Mono,
 		}
 		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
 		if m.clients++; q.Op.IsWrite() {
@@ -94,8 +97,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 				r.beginExpiry()
 			}
 		}
-		m.start(&r.ticket, r)
-		r.askNext(now, out)
+		r.admit(now, out)
 	}
 	m.endStep(now, out)
 }
@@ -165,7 +167,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 // patience returns for how long the request waits for a peer.
 func (r *request) patience(n id.Node) time.Duration {
 	peer, _ := r.m.view.Peer(n)
-	return min(max(minPatience, 3*r.m.usual), maxPatience) + 4*peer.Trip + peercall.Transfer(r.Size(), 0)
+	return min(max(minPatience, 3*r.m.usual), maxPatience) + tripsPerRequest*peer.Trip + peercall.Transfer(r.Size(), 0)
 }
 
 // noteAnswer notes that a node will not begin one of the writes that it was sent.
@@ -253,7 +255,7 @@ func (r *request) fail(now core.Now, out *core.Out) {
 			return
 		}
 	}
-	r.end(r.refusal, nil, out)
+	r.end(now, r.refusal, nil, out)
 }
 
 func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
@@ -271,7 +273,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		r.retryExpiry(now, &a.Value, out)
 	case a.Code == core.CodeOK || a.Code == core.CodeNotFound || a.Code == core.CodeConditionFailed:
 		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
-		r.end(a.Code, &a.Value, out)
+		r.end(now, a.Code, &a.Value, out)
 	case r.failed:
 		r.fail(now, out)
 	case !r.awaits(from) || now.Mono >= r.Deadline:
@@ -304,10 +306,10 @@ func (r *request) wake(now core.Now, out *core.Out) {
 		r.fail(now, out)
 		return
 	case now.Mono >= r.Deadline && len(r.asked) == 0 && r.refusal == core.CodeNotReady:
-		r.end(core.CodeNotReady, nil, out)
+		r.end(now, core.CodeNotReady, nil, out)
 		return
 	case now.Mono >= r.Deadline:
-		r.end(core.CodeTimeout, nil, out)
+		r.end(now, core.CodeTimeout, nil, out)
 		return
 	case len(r.asked) > 0:
 		c := r.m.contact(r.asked[len(r.asked)-1])
@@ -319,11 +321,18 @@ func (r *request) wake(now core.Now, out *core.Out) {
 	r.askNext(now, out)
 }
 
-// end answers the client. value is nil if there is no result.
-func (r *request) end(code core.Code, value *core.GuardedValue, out *core.Out) {
-	invariant.Check(r.id != 0 && r.m.clients > 0, "a client gets one answer")
+// end ends a request that has begun, and answers the client. value is nil if there is no result.
+func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, out *core.Out) {
+	invariant.Check(r.id != 0, "a request ends once")
+	r.m.limiter.Finished(now.Mono-r.began, r.target())
+	r.m.end(&r.ticket)
+	r.answer(code, value, out)
+}
+
+// answer answers the client.
+func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out) {
+	invariant.Check(r.m.clients > 0, "a client gets one answer")
 	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
-	m.end(&r.ticket)
 	if m.clients--; r.Op.IsWrite() {
 		key := string(r.key.Data())
 		if m.open[key] = slices.DeleteFunc(m.open[key], func(serial uint64) bool { return serial == r.serial }); len(m.open[key]) == 0 {
@@ -351,7 +360,10 @@ func codeOfUnknown(code core.Code) core.Code {
 	return core.CodeTimeout
 }
 
-func (r *request) abandon(out *core.Out) { r.end(core.CodeStopped, nil, out) }
+func (r *request) abandon(out *core.Out) {
+	r.m.end(&r.ticket)
+	r.answer(core.CodeStopped, nil, out)
+}
 
 func countFunc[T any](all []T, counts func(T) bool) (n int) {
 	for _, one := range all {

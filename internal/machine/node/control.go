@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -140,8 +141,8 @@ func (c *Control) Status() core.ClusterStatus {
 	return s
 }
 
-// Capacity returns how many requests may wait for a step.
-func (*Control) Capacity() int { return maxJoins }
+// Backlog says how many requests may wait for a step.
+func (*Control) Backlog(core.Now) admission.Backlog { return admission.Backlog{Free: maxJoins} }
 
 // Stop does nothing, because all state of Control is already written.
 func (*Control) Stop(*core.Out) (more bool) { return false }

@@ -216,8 +216,8 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 	s := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
 	s.now.Mono = 10 * time.Second
 	out := &s.out
-	for i, arrived := range []time.Duration{9 * time.Second, 4 * time.Second, 9 * time.Second} {
-		deadline := []time.Duration{11 * time.Second, 14 * time.Second, 10 * time.Second}[i]
+	for i, arrived := range []time.Duration{4 * time.Second, time.Second, 9 * time.Second} {
+		deadline := []time.Duration{11 * time.Second, 10900 * time.Millisecond, 10 * time.Second}[i]
 		out.Reset()
 		s.Submit(s.now, &core.Request{
 			Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Arrived: arrived, Deadline: deadline,

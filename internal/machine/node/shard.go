@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/antientropy"
 	"github.com/dynamo-kv/dynamo/internal/machine/barrier"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
@@ -70,7 +71,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	s.expiry = forget.NewExpiry(r, tracker, pool)
 	s.guarded = guarded.New(guarded.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Seed: o.Seed, PeerTimeout: o.Coordinator.PeerTimeout,
-		CompareInterval: o.AntiEntropyInterval,
+		CompareInterval: o.AntiEntropyInterval, MaxRunning: o.Coordinator.MaxRunning,
 	}, store, r, pool)
 	return s
 }
@@ -446,8 +447,11 @@ func (s *Shard) Count(to *core.Counters) {
 	to.Limits[core.LimitStorage] += s.replica.SpaceRefusals()
 }
 
-// Capacity returns how many more requests of clients can be submitted before some are refused.
-func (s *Shard) Capacity() int { return s.coordinator.Capacity() }
+// Backlog returns what decides whether a new request of a client may wait.
+func (s *Shard) Backlog(now core.Now) admission.Backlog { return s.coordinator.Backlog(now) }
+
+// Waiting returns the number of requests that wait for a limiter.
+func (s *Shard) Waiting() int { return s.coordinator.Waiting() + s.guarded.Waiting() }
 
 // Abandon answers all waiting clients, because the node stops.
 func (s *Shard) Abandon(out *core.Out) {

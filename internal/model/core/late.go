@@ -31,3 +31,11 @@ func (q *Request) Limit() time.Duration {
 	}
 	return q.Deadline
 }
+
+// Times returns when the request has arrived, until when it may begin, and its deadline.
+func (q *Request) Times() (arrived, beginBy, deadline time.Duration) {
+	if q.Op.IsWrite() {
+		return q.Arrived, q.Limit(), q.Deadline
+	}
+	return q.Arrived, q.Deadline, q.Deadline
+}

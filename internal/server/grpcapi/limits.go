@@ -8,10 +8,13 @@ import (
 )
 
 const (
-	// maxRunning limits the requests of one session that have no reply yet. It is the
-	// number that can wait for one shard. When it is reached, the session reads no further
-	// messages. Watches and reads that wait do not count; rules.MaxWatchers limits them.
+	// maxRunning limits the requests of one session that have no reply yet. When it is reached, the session reads no further
+	// messages. Watches and reads that wait do not count; rules.MaxWatchers limits them. Neither do requests for one key until
+	// they have a result. Otherwise the next ones would wait in the socket, where no timeout runs, and be executed too late.
 	maxRunning = 4096
+
+	// callBytes is the memory that a request for one key needs beside its data.
+	callBytes = 1 << 10
 
 	// maxRanges limits those of them that are ranges, which a node under load delays.
 	maxRanges = maxRunning * 3 / 4

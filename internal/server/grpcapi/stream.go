@@ -58,6 +58,7 @@ type session struct {
 	held     atomic.Int64   // bytes reserved for all calls of the session
 	lists    sync.WaitGroup // goroutines that read pages, or wait
 	ranges   atomic.Int32   // see maxRanges
+	enqueued atomic.Int32   // requests that the backend has not answered; see maxRunning
 
 	releaseCopy atomic.Pointer[func()] // for the message that is being sent; see reserveCopy
 
@@ -200,7 +201,7 @@ func (t *session) requireMessage() {
 func (t *session) admit(ctx context.Context) bool {
 	for {
 		t.mu.Lock()
-		ok := t.running-t.waiting < maxRunning
+		ok := t.running-t.waiting-int(t.enqueued.Load()) < maxRunning
 		if ok {
 			t.count(1)
 		}
@@ -262,7 +263,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	}
 	code := core.CodeOK
 	if err == nil {
-		code = t.service.Backend.Refuses(q.Op, q.Key)
+		code = t.service.Backend.Refuses(q.Op, q.Key, timeout)
 	}
 	if code == core.CodeOverloaded {
 		t.reject(r.Id, q.Op)
@@ -280,13 +281,14 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 		c.refuse(failed(q.Op, core.NotExecuted(code)))
 	case t.service.isStopping():
 		c.refuse(failed(q.Op, core.NotExecuted(core.CodeStopped)))
-	case c.wait == nil && !c.reserve(sizeOf(&q)):
+	case c.wait == nil && !c.reserve(callBytes+sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
 		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		if c.wait == nil {
+			t.enqueued.Add(1)
 			t.service.Backend.Enqueue(&c.request, timeout, c)
 			return
 		}
@@ -361,8 +363,14 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 
 // Take implements core.ResultReceiver. It gets the result of the call.
 func (c *call) Take(reply *core.Reply) core.Flusher {
+	c.session.enqueued.Add(-1)
+	return c.complete(reply.Result)
+}
+
+// complete completes the call with a result.
+func (c *call) complete(result core.Result) core.Flusher {
 	q := &c.request
-	r := rules.AsValue(q, reply.Result)
+	r := rules.AsValue(q, result)
 	c.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		f := c.session.service.failedAtKey(q, r)

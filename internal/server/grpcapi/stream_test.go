@@ -130,8 +130,8 @@ func wantFree(t *testing.T, s *Service) {
 	}
 }
 
-// TestManyRunning checks that a session starts more than maxRunning requests only after
-// some were answered.
+// TestManyRunning checks that a session reads on while more than maxRunning requests wait in the backend, so that their
+// timeouts run.
 func TestManyRunning(t *testing.T) {
 	f := &fake{result: found(dotted("v")), holds: true}
 	kv, s := start(t, f)
@@ -157,8 +157,11 @@ func TestManyRunning(t *testing.T) {
 	if err := <-sent; err != nil {
 		t.Fatal(err)
 	}
-	for f.count() < maxRunning {
+	for f.count() < maxRunning+more {
 		runtime.Gosched()
+	}
+	if held := s.memory.Held(); held < (maxRunning+more)*callBytes {
+		t.Errorf("the requests count as %d bytes", held)
 	}
 	f.release()
 	collect(t, stream.Recv, maxRunning+more)

@@ -104,7 +104,7 @@ func (t *session) acceptWait(ctx context.Context, c *call, timeout time.Duration
 		if ctx.Err() != nil { // nobody needs the value
 			r = core.NotExecuted(core.CodeTimeout)
 		}
-		return c.Take(&core.Reply{Result: r})
+		return c.complete(r)
 	})
 }
 

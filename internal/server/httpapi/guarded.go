@@ -70,7 +70,7 @@ func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	value, release, ok := s.readValue(w, r, &c.Request)
+	value, release, ok := s.readValue(w, r, c)
 	if !ok {
 		return
 	}

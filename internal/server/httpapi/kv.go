@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -54,7 +55,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	value, release, ok := s.readValue(w, r, &c.Request)
+	value, release, ok := s.readValue(w, r, c)
 	if !ok {
 		return
 	}
@@ -66,8 +67,10 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 
 // readValue returns the body of a write, and a function that releases its memory. If ok is false, it has answered the
 // request.
-func (s *Server) readValue(w http.ResponseWriter, r *http.Request, q *core.Request) (body []byte, release func(), ok bool) {
-	if code := s.Backend.Refuses(q.Op, q.Key); code != core.CodeOK {
+func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest) (body []byte, release func(), ok bool) {
+	q := &c.Request
+	timeout := cmp.Or(c.timeout, s.Limits.Timeout+id.TransferTime(int(r.ContentLength)))
+	if code := s.Backend.Refuses(q.Op, q.Key, timeout); code != core.CodeOK {
 		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
 		return nil, nil, false
 	}

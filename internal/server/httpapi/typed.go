@@ -79,7 +79,7 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 		return
 	}
 	q := &c.Request
-	body, release, ok := s.readValue(w, r, q)
+	body, release, ok := s.readValue(w, r, c)
 	if !ok {
 		return
 	}

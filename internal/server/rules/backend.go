@@ -13,11 +13,11 @@ type Backend interface {
 	// ctx has ended, or earlier. The code of the result says how the request ended. The
 	// slices of the result must not be changed.
 	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
-	// Refuses returns the code with which the backend would refuse a request for the key at
-	// the moment, and counts the request as refused. CodeOK means that it would accept the
+	// Refuses returns the code with which the backend would refuse a request with this key and
+	// timeout at the moment, and counts the request as refused. CodeOK means that it would accept the
 	// request. The server calls it before it reads a body, so that the client of a refused
 	// request need not send one.
-	Refuses(op core.Op, key core.Key) core.Code
+	Refuses(op core.Op, key core.Key, timeout time.Duration) core.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
 }

@@ -116,7 +116,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 			return false
 		}
 	}
-	return c.timeNeeded(a, at, failed) < o.timeout
+	return c.timeNeeded(a, at, failed) < c.timeAfterWait(p, a.began, o.timeout-a.reserve)
 }
 
 // leaving returns the nodes that leave the cluster, as bits. They store no hints.

@@ -185,6 +185,9 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	if !stable || lacksMajority(p.view.Guard.Newest()) || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
 		return
 	}
+	if w.timeAfterWait(p, call.began, call.deadline-call.began) == 0 {
+		return
+	}
 	needed := append(slices.Collect(w.members()), p)
 	working := w.trouble.working(needed, call.began-defaultRequest, func(d delay) bool { return d.machine == core.MachineGuarded })
 	if len(p.view.Guard.Newest().Owners(0)) > 2 { // a majority is left

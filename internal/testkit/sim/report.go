@@ -66,6 +66,7 @@ type Stats struct {
 	MintedTwice uint64 // writes with more than one dot
 	Spans       uint64 // of traced requests
 	SlotWaits   uint64 // times that background work waited for a slot
+	Queues      uint64 // times that requests of clients began to wait at a node
 	Throttled   uint64 // views with fewer slots than the maximum
 
 	Rows         RowStats
@@ -291,6 +292,7 @@ func (s *Stats) String() string {
 	line("shortcuts", "%d writes skipped for a missing key; %d reads confirmed; %d differences sent, %d of them refused",
 		s.Types.Skipped, s.Types.Confirmed, s.Types.Differences, s.Types.Differed)
 	line("admission", "%d times that background work waited for a slot, %d views with fewer slots than the maximum", s.SlotWaits, s.Throttled)
+	line("queues", "%d times that requests of clients began to wait at a node", s.Queues)
 	faults := make(map[string]uint64)
 	for k, n := range s.Faults {
 		faults[FaultKind(k).String()] = n

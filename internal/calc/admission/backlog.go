@@ -1,0 +1,63 @@
+package admission
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// wayShare is the part of a timeout that is kept for the way between the client and the shard, which the shard cannot measure.
+const wayShare = 10
+
+// Backlog is a copy of what a RequestLimiter knows about its waiting requests. It decides whether a request can still be
+// answered in time. The runtime has one for each shard, so that it can refuse requests before they cost anything.
+type Backlog struct {
+	Free int // further requests that may wait
+
+	waiting int
+	lasted  time.Duration // for how long requests have waited without a break
+	peak    int           // the most requests that have lately ended in an interval
+	slowest time.Duration // the longest time that a request has lately taken after it began
+}
+
+// patience returns for how long a request with this timeout may wait. It must have the time left that the slowest recent request
+// has needed. But it may always wait for half of its time, because that request may have met a failed peer.
+func (b Backlog) patience(timeout time.Duration) time.Duration {
+	return max(timeout/2, timeout-timeout/wayShare-b.slowest)
+}
+
+// IsLate reports whether a request that begins at a time would probably miss its deadline.
+func (b Backlog) IsLate(begins, arrived, deadline time.Duration) bool {
+	return deadline <= begins || begins-arrived > b.patience(deadline-arrived)
+}
+
+// IsLong reports whether the backlog may refuse a request for which a place is free.
+func (b Backlog) IsLong() bool { return b.waiting >= MinRunning && b.lasted >= interval }
+
+// Accepts reports whether a new request with this timeout may begin or wait. ahead is the number of other new requests
+// that come first.
+func (b Backlog) Accepts(ahead int, timeout time.Duration) bool {
+	return ahead < b.Free && b.wait(ahead, timeout) <= b.patience(timeout)
+}
+
+// wait returns for how long a new request must wait at least. The estimate is optimistic, because a request that is refused later
+// costs little, and one that is refused needlessly is an error. It is 0 until the backlog has lasted for a quarter of the
+// timeout, because the rate of a shard that was idle says nothing about its capacity.
+func (b Backlog) wait(ahead int, timeout time.Duration) time.Duration {
+	if !b.IsLong() || b.lasted < timeout/4 {
+		return 0
+	}
+	return time.Duration(b.waiting+ahead) * interval / time.Duration(max(1, b.peak))
+}
+
+// judge returns CodeOK if a request that begins at a time can be answered in time. A write that only misses the time by which it
+// must begin gets CodeTimeout, so that its sender repeats it with more time.
+func (b Backlog) judge(r Request, begins time.Duration) core.Code {
+	switch arrived, beginBy, deadline := r.Times(); {
+	case b.IsLate(begins, arrived, deadline):
+		return core.CodeOverloaded
+	case b.IsLate(begins, arrived, beginBy):
+		return core.CodeTimeout
+	}
+	return core.CodeOK
+}

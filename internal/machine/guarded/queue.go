@@ -1,0 +1,75 @@
+package guarded
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// The requests of this node's clients wait for a limiter before any node is asked. Otherwise a burst would delay all of them so much
+// that they ask further nodes, whose rounds then compete. Proposals of peers do not wait, because their senders have admitted them.
+
+// fastShare is the part of PeerTimeout in which a request should be answered, beside its round trips.
+const fastShare = 3
+
+// newLimiter returns a limiter that never goes below the limit of an idle shard, because even an idle cluster may need long for
+// the two syncs of a write.
+func newLimiter(c Config) *admission.RequestLimiter[*request] {
+	return admission.NewRequestLimiter[*request](admission.IdleRunning, cmp.Or(c.MaxRunning, maxRequests))
+}
+
+// admit begins a new request, lets it wait or refuses it.
+func (r *request) admit(now core.Now, out *core.Out) {
+	if r.m.limiter.MayBegin(now.Mono) {
+		r.begin(now, out)
+	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
+		r.m.refused++
+		r.answer(code, nil, out)
+	}
+}
+
+// begin asks the first node, unless the client may have given up.
+func (r *request) begin(now core.Now, out *core.Out) {
+	if r.Op.IsWrite() && r.IsLate(now) || r.Client != nil && !r.Client.Begins() {
+		r.answer(core.CodeTimeout, nil, out)
+		return
+	}
+	r.began = now.Mono
+	r.m.limiter.Began()
+	r.m.start(&r.ticket, r)
+	r.askNext(now, out)
+}
+
+// admitNext begins or refuses the first waiting request, if the limiter allows it, and reports whether it did.
+func (m *Machine) admitNext(now core.Now, out *core.Out) bool {
+	r, code, ok := m.limiter.Next(now.Mono)
+	switch {
+	case !ok:
+	case code == core.CodeOK:
+		r.begin(now, out)
+	default:
+		r.expire(code, out)
+	}
+	return ok
+}
+
+// expire refuses a request that has waited for too long.
+func (r *request) expire(code core.Code, out *core.Out) {
+	r.m.expired++
+	r.answer(code, nil, out)
+}
+
+// target returns how long the request should take. Its owners may be in other datacentres.
+func (r *request) target() time.Duration {
+	trip := time.Duration(0)
+	for _, n := range r.m.ownersOf(r.partition) {
+		peer, _ := r.m.view.Peer(n)
+		trip = max(trip, peer.Trip)
+	}
+	return r.m.config.PeerTimeout/fastShare + tripsPerRequest*trip
+}
+
+// Waiting returns the number of requests that wait for the limiter.
+func (m *Machine) Waiting() int { return len(m.limiter.Waiting()) }
