@@ -10,6 +10,7 @@ import (
 // drawAdmission chooses the limits of background work. Some latency targets are near the usual
 // latency, so that the number of slots changes all the time, and some are below it, so that one
 // slot remains. The rates are low enough to matter for the few keys of a simulated node.
+// In a quarter of the runs, a shard runs only one request at a time, so that those of the few clients must wait.
 func (p *Plan) drawAdmission(rng *rand.Rand) {
 	p.LimitBackground = rng.IntN(8) > 0
 	p.Admission = admission.SlotLimits{
@@ -19,4 +20,5 @@ func (p *Plan) drawAdmission(rng *rand.Rand) {
 		Window:         pick(rng, 1000, 100, admission.MinSamples),
 		BytesPerSecond: pick[int64](rng, 0, 1<<20, 256<<10),
 	}
+	p.Calls.MaxRunning = pick(rng, 0, 0, 0, 1)
 }

@@ -94,6 +94,7 @@ type attempt struct {
 	answered  bool   // the process has answered
 	began     time.Duration
 	deadline  time.Duration // of the node, in virtual time
+	reserve   time.Duration // its write must begin so long before the deadline
 	done      bool          // the client no longer waits for it
 	format    core.Format   // that all members must read for its request
 	view      *core.View    // of its node when it arrived; may be nil
@@ -430,7 +431,7 @@ func (w *workload) submit(a *attempt) {
 		if r.Update = o.write.update; r.Update == nil {
 			r.Value = o.write.value
 		}
-		o.client.limitWrite(r, a, p)
+		w.limitWrite(r, a, p)
 		if c := o.write.context; c != nil {
 			r.Context, r.HasContext = c.clock, true
 		}
@@ -458,13 +459,19 @@ func (w *workload) submit(a *attempt) {
 // clients of HTTP.
 func (c *client) namesLimits() bool { return c.index%2 == 0 }
 
-// limitWrite says in a request what the client knows of its write.
-func (c *client) limitWrite(r *core.Request, a *attempt, p *process) {
+// limitWrite says in a request what the client knows of its write. Where requests wait, some clients allow a write only half
+// of its time to begin.
+func (w *workload) limitWrite(r *core.Request, a *attempt, p *process) {
+	o, c := a.operation, a.operation.client
+	if w.plan.Calls.MaxRunning != 0 && c.index%4 == 2 && !o.write.restores {
+		a.reserve = o.timeout / 2
+		w.queues.beginBy[o.write] = max(w.queues.beginBy[o.write], a.deadline-a.reserve) // attempts may arrive in any order
+	}
 	if c.namesLimits() {
-		r.BeginBy = max(1, a.deadline-p.born)
+		r.BeginBy = max(1, a.deadline-a.reserve-p.born)
 	}
 	switch {
-	case a.operation.attempts == 1:
+	case o.attempts == 1:
 	case c.namesLimits():
 		r.Options.Repeat = core.RepeatUnanswered
 	default:

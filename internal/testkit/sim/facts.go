@@ -31,6 +31,7 @@ type facts struct {
 	faultState
 	operators []*operator
 	trouble   *trouble
+	queues    queues
 
 	attempts   []*attempt
 	history    *history
@@ -60,6 +61,7 @@ func newFacts(plan *Plan, trace io.Writer) *facts {
 	w := &facts{
 		plan: plan, report: &Report{Plan: plan}, trace: newTracer(plan, trace), sites: make([]siteState, 1),
 		finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),
+		queues: queues{emptySince: map[*process]time.Duration{}, beginBy: map[*write]time.Duration{}},
 	}
 	w.history = newHistory(w, plan.countKeys())
 	w.trouble = &trouble{facts: w}
