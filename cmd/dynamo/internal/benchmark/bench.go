@@ -25,7 +25,7 @@ import (
 const (
 	maxBenchKeys    = 1_000_000_000 // keys have twelve digits; in practice the time to write them is the limit
 	maxBenchValue   = 16 << 20      // the limit of a node
-	maxBenchCallers = 4096          // each caller has a connection, or a slot in a stream
+	maxBenchCallers = 16384         // each caller has a connection, or a slot in a stream
 	maxBenchRate    = 1_000_000     // a caller wakes up for each operation
 	maxBenchLength  = 24 * time.Hour
 	minBenchLength  = 100 * time.Millisecond // one point of the timeline

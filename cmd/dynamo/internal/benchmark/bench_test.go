@@ -53,7 +53,7 @@ func TestInvalidFlags(t *testing.T) {
 		"--values xml":                        `values is "xml"; it must be random or json`,
 		"--keys 0":                            `keys is 0; it must be between 1`,
 		"--value-size -1":                     `value-size is -1; it must be between 0`,
-		"--concurrency 0":                     `concurrency is 0; it must be between 1 and 4096`,
+		"--concurrency 0":                     `concurrency is 0; it must be between 1 and 16384`,
 		"--duration 1ms":                      `duration is 1ms; it must be between 100ms`,
 		"--warmup -1s":                        `warmup is -1s; it must be between 0s`,
 		"--timeout 2h":                        `timeout is 2h0m0s; it must be between 1ms and 1m`,
