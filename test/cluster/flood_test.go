@@ -196,7 +196,12 @@ func (f *flooder) countReplies(b []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for len(b) > 0 {
-		_, _, n := protowire.ConsumeTag(b)
+		_, kind, n := protowire.ConsumeTag(b)
+		if kind == protowire.VarintType { // the node's clock, or a flag
+			_, m := protowire.ConsumeVarint(b[n:])
+			b = b[n+m:]
+			continue
+		}
 		reply, m := protowire.ConsumeBytes(b[n:])
 		b = b[n+m:]
 		_, _, n = protowire.ConsumeTag(reply)
