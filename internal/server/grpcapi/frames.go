@@ -80,7 +80,7 @@ func (s *Service) serveFrames(conn net.Conn) {
 	if !s.open.Add(t) {
 		t.announceStop()
 	}
-	err := t.receive(ctx, over)
+	err := t.receive(ctx, over, s.Backend.Process)
 	s.open.Remove(t)
 	_ = over.Close()
 	over.release()

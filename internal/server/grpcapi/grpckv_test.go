@@ -46,6 +46,7 @@ type fake struct {
 	rejected int             // number of refused requests
 
 	stopping chan struct{} // closed when the node begins to stop; may be nil
+	busy     chan struct{} // Process returns when it is closed; may be nil
 	uses     uses
 }
 
@@ -72,7 +73,11 @@ func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) cor
 	return f.take(q, timeout)
 }
 
-func (f *fake) Process() {}
+func (f *fake) Process() {
+	if f.busy != nil {
+		<-f.busy
+	}
+}
 
 func (f *fake) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
 	f.mu.Lock()

@@ -116,7 +116,7 @@ func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dyna
 	from := s.markBusy(ctx)
 	s.markIdle(from) // from now on running decides whether the connection has a request
 	t.from = from
-	err := t.receive(ctx, over)
+	err := t.receiveAhead(ctx, over)
 	if errors.Is(err, io.EOF) {
 		err = nil
 		t.awaitAll(ctx)
@@ -126,8 +126,24 @@ func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dyna
 	return err
 }
 
-// receive starts requests until the client closes the connection or it fails.
-func (t *session) receive(ctx context.Context, over carrier) error {
+// receiveAhead is receive with another goroutine that executes the requests. gRPC does not say whether further messages have
+// arrived. If the requests of each message were executed before the next one is read, an overloaded node would leave the others
+// in the stream, where no timeout runs. It would refuse none, and answer all too late.
+func (t *session) receiveAhead(ctx context.Context, over carrier) error {
+	queued := make(chan struct{}, 1)
+	var executing sync.WaitGroup
+	executing.Go(func() {
+		for range queued {
+			t.service.Backend.Process()
+		}
+	})
+	defer executing.Wait()
+	defer close(queued)
+	return t.receive(ctx, over, func() { signal(queued) })
+}
+
+// receive starts requests until the client closes the connection or it fails. It calls process when it has queued all that have arrived.
+func (t *session) receive(ctx context.Context, over carrier, process func()) error {
 	var d decoder
 	for {
 		message, err := over.Next()
@@ -136,7 +152,7 @@ func (t *session) receive(ctx context.Context, over carrier) error {
 		}
 		err = t.acceptAll(ctx, &d, message)
 		if err != nil || !over.More() {
-			t.service.Backend.Process()
+			process()
 		}
 		if err != nil {
 			return err

@@ -436,3 +436,25 @@ func TestContextWithoutKey(t *testing.T) {
 		}
 	}
 }
+
+// A stream reads further messages while earlier requests are executed, so that a busy node knows how many wait.
+func TestStreamReadsAhead(t *testing.T) {
+	f := &fake{result: found(dotted("v")), holds: true, busy: make(chan struct{})}
+	kv, _ := start(t, f)
+	stream, err := kv.Stream(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const messages = 3
+	for id := range uint64(messages) {
+		if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{get(id, "k")}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for f.count() < messages {
+		runtime.Gosched()
+	}
+	close(f.busy)
+	f.release()
+	collect(t, stream.Recv, messages)
+}
