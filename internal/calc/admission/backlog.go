@@ -20,10 +20,11 @@ type Backlog struct {
 	slowest time.Duration // the longest time that a request has lately taken after it began
 }
 
-// patience returns for how long a request with this timeout may wait. It must have the time left that the slowest recent request
-// has needed. But it may always wait for half of its time, because that request may have met a failed peer.
+// patience returns for how long a request with this timeout may wait. It must have twice the time left that the slowest recent
+// request has needed, because a busy node is also slow to read requests and to send replies. But it may always wait for half of its time,
+// because that request may have met a failed peer.
 func (b Backlog) patience(timeout time.Duration) time.Duration {
-	return max(timeout/2, timeout-timeout/wayShare-b.slowest)
+	return max(timeout/2, timeout-timeout/wayShare-2*b.slowest)
 }
 
 // IsLate reports whether a request that begins at a time would probably miss its deadline.

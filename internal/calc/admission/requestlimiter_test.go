@@ -130,9 +130,9 @@ func TestHowLongRequestsWait(t *testing.T) {
 		want                           core.Code
 	}{
 		"a tenth is left for the way":          {0, time.Hour, 1800 * ms, core.CodeOverloaded},
-		"the time of slow requests is left":    {200 * ms, time.Hour, 1600 * ms, core.CodeOverloaded},
+		"the time of slow requests is left":    {100 * ms, time.Hour, 1600 * ms, core.CodeOverloaded},
 		"at most half is left":                 {1500 * ms, time.Hour, 1000 * ms, core.CodeOverloaded},
-		"the same holds for the time to begin": {100 * ms, 500 * ms, 350 * ms, core.CodeTimeout},
+		"the same holds for the time to begin": {50 * ms, 500 * ms, 350 * ms, core.CodeTimeout},
 	} {
 		for waited, want := range map[time.Duration]core.Code{tt.patience: core.CodeOK, tt.patience + 1: tt.want} {
 			s := newShard(IdleRunning)

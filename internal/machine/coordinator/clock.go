@@ -12,8 +12,9 @@ import (
 // compared its clock. After that it has reached nobody, and must stay writable.
 const compareWithin = 10 * time.Second
 
-// maxUncompared limits the requests that wait until the clock is compared.
-const maxUncompared = 1024
+// maxUncompared limits the requests that wait until the clock is compared. A pool of clients may send them
+// all at once after the start of a node.
+const maxUncompared = maxRequests
 
 // ownClock is what a coordinator knows about the wall clock beside the view.
 type ownClock struct {

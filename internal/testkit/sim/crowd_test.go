@@ -50,7 +50,7 @@ func crowd(t *testing.T, callers, each int) (results map[core.Code]int, slowest 
 // A burst at an idle node is slowed down. No request is refused, although some wait for more than half of their time.
 func TestCrowdIsSlowedDown(t *testing.T) {
 	long.Only(t)
-	const callers, each = 650, 3
+	const callers, each = 600, 3
 	if results, slowest := crowd(t, callers, each); results[core.CodeOK] != callers*each || slowest < defaultRequest/2 {
 		t.Errorf("the results are %v, and the slowest took %v", results, slowest)
 	}
