@@ -270,6 +270,9 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		// Only the time to begin was over. The next attempt takes the place of one that could have waited, so it
 		// costs no budget.
 		r.late++
+		if time.Now().Before(a.beginBy) { // the node is busy, and each attempt begins at the end of its queue
+			r.late++
+		}
 		return r.backsOff()
 	case dynamov1.Reason_REASON_OVERLOADED:
 		return r.backsOff() && (r.unanswered > 0 || c.budgetFor(r).spend(r))

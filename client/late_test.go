@@ -46,13 +46,13 @@ func TestNextNodeIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
 
 func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
 	cfg := patient()
-	cfg.AttemptTimeout = 20 * time.Second
+	cfg.AttemptTimeout = 10 * time.Second
 	fakes, c := startTimed(t, cfg, first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
 	if _, err := c.Put(t.Context(), key, []byte("v"), nil, client.WithIdempotencyKey("k")); err != nil {
 		t.Fatal(err)
 	}
 	puts := fakes[0].puts()
-	if len(puts) != 2 || time.Duration(puts[1].BeginBy-puts[0].BeginBy) < cfg.AttemptTimeout/2 {
+	if len(puts) != 2 || time.Duration(puts[1].BeginBy-puts[0].BeginBy) < 2*cfg.AttemptTimeout {
 		t.Fatalf("the node was asked %v", puts)
 	}
 	if puts[0].Repeat != dynamov1.RepeatKind_REPEAT_KIND_NAMED {

@@ -39,7 +39,7 @@ type attempts struct {
 	unanswered       int               // number of attempts without an answer
 	latest           *attempt          // the one that was sent last; nil once it has its answer
 	waiting          []*attempt        // those of a waiter that were queued
-	late             int               // attempts that a node has refused because their time to begin was over
+	late             int               // doublings of an attempt's time, after nodes have refused attempts that they could not begin in time
 	tried            []*node           // in order, since the latest pause
 	next             time.Time         // when handleTimer runs if there is no answer
 	pausing          bool              // the request waits until next, and no attempt is open
