@@ -227,7 +227,7 @@ func TestVirtualManyWithFailedNodes(t *testing.T) {
 	})
 }
 
-// Batches that are more than a node admits slow down, and no write of them fails.
+// Batches that are more than a node runs at a time wait there, and no write of them is refused.
 func TestVirtualManyDoNotOverload(t *testing.T) {
 	long.Only(t)
 	oneShard := func(c *dynamo.Config) { c.Shards = 1 }
@@ -241,8 +241,8 @@ func TestVirtualManyDoNotOverload(t *testing.T) {
 		}
 		l.net.Heal()
 		running.Wait()
-		if refusals(t, l.hosts[0].node) == 0 {
-			t.Error("the node has refused nothing, so the test shows nothing")
+		if n := refusals(t, l.hosts[0].node); n != 0 {
+			t.Errorf("the node has refused %v requests", n)
 		}
 	})
 }
