@@ -134,6 +134,7 @@ func carryOldAmounts(t *testing.T) string {
 	if !types.IsMintedIn(add(100), "a", 1) {
 		return "a new counter is not kept"
 	}
+	a.commit()
 	a.restart(2)
 	if types.IsMintedIn(add(1), "a", 2) {
 		return "the counter is kept with the increments of the earlier start"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // pin puts a field that stays, so the present actor of the node never leaves the clock.
