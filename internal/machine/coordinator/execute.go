@@ -54,6 +54,8 @@ type execution struct {
 	result       core.Result
 	// beginBy is that of the attempt which has begun. All tries for one request of a client have the same.
 	beginBy time.Duration
+	// retry is the forward of a later request of the client that has arrived while the write was running, or nil.
+	retry *core.Envelope
 }
 
 // isRetriedBy reports whether the execution has failed, and m is for a later request of the client.
@@ -113,19 +115,22 @@ func (e *executions) remember(k executionKey, until time.Duration) *execution {
 	return x
 }
 
-func (e *executions) finish(k executionKey, r core.Result) {
+// finish remembers the result of a write. It returns the retry that has arrived meanwhile, or nil.
+func (e *executions) finish(k executionKey, r core.Result) (retry *core.Envelope) {
 	if r.Found != nil && r.Found.Size() > maxRememberedBytes {
 		r.Found = nil
 	}
 	if x := e.byKey[k]; x != nil {
 		x.ended, x.result = true, r
+		retry, x.retry = x.retry, nil
 	}
+	return retry
 }
 
 // refuse notes that a try was not executed, and must never be. A later try may be.
 func (e *executions) refuse(k executionKey, attempt uint32) {
 	if x := e.byKey[k]; x != nil {
-		x.begun, x.refused = false, attempt
+		x.begun, x.refused, x.retry = false, attempt, nil
 	}
 }
 
@@ -162,6 +167,9 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result, Clock: now.Mono}))
 	case x.begun && !bug.On(bug.ForwardTwice), m.Attempt <= x.refused:
 		// It is under way, or this is a copy of a try that was refused.
+		if x.begun && m.BeginBy > x.beginBy {
+			x.retry = e
+		}
 	default:
 		x.begun, x.beginBy = true, m.BeginBy
 		if why := c.execute(now, e, key, stale, out); why != 0 {
@@ -219,7 +227,10 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		c.refuse(now, r.from, why, out)
 		return
 	}
-	c.executed.finish(key, result)
+	// A failure does not answer a retry, because a copy of that retry may still be executed.
+	if retry := c.executed.finish(key, result); retry != nil && result.Outcome == core.Written {
+		out.Sends = append(out.Sends, c.reply(now, retry, &core.Forwarded{Result: result, Clock: now.Mono}))
+	}
 	if r.own.State == quorum.Failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
 		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
 		return

@@ -501,3 +501,22 @@ func TestForwardsAndWallClocks(t *testing.T) {
 		}
 	}
 }
+
+// The sender has given the first forward up, and its client retries while the write still waits for a vote. The sender
+// awaits only the answer to the retry.
+func TestRetryOfARunningForwardIsAnswered(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.forward(b.forwardOf(), 1)
+	b.commit()
+	b.pass(10 * ms)
+	retry := b.forwardOf()
+	retry.Attempt, retry.Options.Repeat = 2, core.RepeatNamed
+	b.Forward(b.now, &core.Envelope{From: "e", To: "a", Req: 43, Deadline: b.now.Mono + 300*ms, Msg: &retry}, false, &b.out)
+	b.answer(b.take("b"), &core.Applied{})
+	for range 2 {
+		if e := b.take("e"); e.Req == 43 && e.Msg.(*core.Forwarded).Result.Outcome == core.Written {
+			return
+		}
+	}
+	t.Error("the retry gets no result")
+}
