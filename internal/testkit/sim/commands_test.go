@@ -44,7 +44,10 @@ func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) stri
 			s += " " + part.name
 		}
 	}
-	if op == core.OpUpdate {
+	switch {
+	case u.IsTransaction():
+		s += " transaction"
+	case op == core.OpUpdate:
 		s += fmt.Sprintf(" %v %d", u.Type, u.Changes[0].Action)
 	}
 	return s
@@ -99,7 +102,8 @@ func checkProto(t *testing.T, drawn []*operation) {
 	op := func(op core.Op) func(*operation) bool { return func(o *operation) bool { return o.op == op } }
 	change := func(typ types.Type, a types.Action) func(*operation) bool {
 		return func(o *operation) bool {
-			return o.write != nil && o.write.update != nil && (typ == types.None || o.write.update.Type == typ) && (a == 0 || o.write.update.Changes[0].Action == a)
+			changes := o.write != nil && o.write.update != nil && len(o.write.update.Changes) > 0
+			return changes && (typ == types.None || o.write.update.Type == typ) && (a == 0 || o.write.update.Changes[0].Action == a)
 		}
 	}
 	quorum := func(q core.Quorum) func(*operation) bool {
@@ -114,6 +118,7 @@ func checkProto(t *testing.T, drawn []*operation) {
 		"context":         func(o *operation) bool { return o.write != nil && o.write.context != nil },
 		"latest":          func(o *operation) bool { return o.options.Latest },
 		"values":          op(core.OpList),
+		"confirm_deletes": func(o *operation) bool { return o.op == core.OpList && o.options.ForWrite },
 		"Expiry.Get":      func(o *operation) bool { return o.op == core.OpGet && o.options.Typed },
 		"overwrite":       func(o *operation) bool { return o.options.Overwrite },
 		"write_id":        func(o *operation) bool { return !o.options.WriteID.IsZero() },

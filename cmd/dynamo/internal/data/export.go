@@ -53,7 +53,7 @@ before you import them. Run the command as the user of the node.`,
 		Example: `  dynamo export all.jsonl.gz --addr 10.0.0.1:7171
   dynamo export --prefix cart/ | jq -r .value
   dynamo export --addr old:7171 | dynamo import --addr new:7171
-  dynamo export --set-aside aside-5f0c2a91d4e7b386-pebble --since 2026-12-30T08:00:00Z`,
+  dynamo export --set-aside aside-5f0c2a91d4e7b386-pebble`,
 		Args: cli.Arguments(0, 1),
 	}
 	e.Register(cmd, "print the numbers of keys and bytes as JSON")
