@@ -127,11 +127,16 @@ func (e *executions) finish(k executionKey, r core.Result) (retry *core.Envelope
 	return retry
 }
 
-// refuse notes that a try was not executed, and must never be. A later try may be.
-func (e *executions) refuse(k executionKey, attempt uint32) {
+// refuse notes that a try was not executed, and must never be. A later try may be. It returns the retry that has arrived
+// meanwhile, which counts as refused too, or nil.
+func (e *executions) refuse(k executionKey, attempt uint32) (retry *core.Envelope) {
 	if x := e.byKey[k]; x != nil {
+		if retry = x.retry; retry != nil {
+			attempt = max(attempt, retry.Msg.(*core.Forward).Attempt)
+		}
 		x.begun, x.refused, x.retry = false, attempt, nil
 	}
+	return retry
 }
 
 // Forward executes a write that another node has forwarded. The caller has checked its cluster and
@@ -223,7 +228,9 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
 			why = core.RefusedExpired
 		}
-		c.executed.refuse(key, m.Attempt)
+		if retry := c.executed.refuse(key, m.Attempt); retry != nil {
+			c.refuse(now, retry, why, out)
+		}
 		c.refuse(now, r.from, why, out)
 		return
 	}

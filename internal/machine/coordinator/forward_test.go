@@ -520,3 +520,27 @@ func TestRetryOfARunningForwardIsAnswered(t *testing.T) {
 	}
 	t.Error("the retry gets no result")
 }
+
+// If the first forward is refused after its read, so is the retry. Its sender then asks again, and a copy of it does nothing.
+func TestRetryOfARunningForwardIsRefusedWithIt(t *testing.T) {
+	b := newBench(t, "a", 3)
+	first := b.forwardOf()
+	first.BeginBy, first.Op, first.Value, first.Options.Overwrite = b.now.Mono+20*ms, core.OpDelete, nil, true
+	b.forward(first, 1)
+	read := b.take(b.sent[0].To)
+	retry := first
+	retry.BeginBy, retry.Options.Repeat = b.now.Mono+300*ms, core.RepeatNamed
+	b.forward(retry, 2)
+	b.pass(30 * ms)
+	b.answer(read, &core.ReadReply{})
+	refusesRetry := func(e core.Envelope) bool {
+		m, ok := e.Msg.(*core.Refused)
+		return ok && m.Attempt == 2 && m.Why == core.RefusedLate
+	}
+	if !slices.ContainsFunc(b.sent, refusesRetry) {
+		t.Error("the retry is not refused")
+	}
+	if b.forward(retry, 2); b.counters().Executed != 1 {
+		t.Error("a copy of the refused retry is executed")
+	}
+}
