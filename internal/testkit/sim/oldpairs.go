@@ -45,7 +45,8 @@ func (p *Plan) addOldPair(rng *rand.Rand, pair int, at time.Duration) {
 	}
 	for i, node := range []uint32{first, second} {
 		f := Fault{At: at, For: time.Second + drawTime(rng, time.Second), Kind: Restore, Nodes: node, By: ages[i], Pair: pair}
-		if p.Faults = append(p.Faults, f); oldClocks {
+		p.Faults = append(p.Faults, f)
+		if oldClocks && p.Initial > 2*(i+1) { // TTLs need right clocks at most nodes
 			p.Faults = append(p.Faults, f.clock(drawTime(rng, 2*apart)))
 		}
 	}
