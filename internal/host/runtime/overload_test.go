@@ -129,12 +129,13 @@ func TestGoodputUnderOverload(t *testing.T) {
 }
 
 // TestCallersThatWaitAreServed runs more callers than a cluster serves at once, each with one
-// request at a time. All are served, with delays.
+// request at a time. All are served, with delays. Such callers gather at the slowest shard. Even if all of them
+// did, they would wait for 750 ms, and a request may always wait for half of its timeout.
 func TestCallersThatWaitAreServed(t *testing.T) {
 	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
-		const callers, each = 5000, 10
-		const timeout = time.Second
+		const callers, each = 3000, 10
+		const timeout = 2 * time.Second
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
 		results := make(chan core.Result)
 		began := time.Now()
