@@ -144,6 +144,11 @@ func TestCheck(t *testing.T) {
 		"a new window counts anew":          {sequence(add(0), expire(passed), add(1).at(2*passed), expire(ahead)), values(4), ""},
 		"a new window has an old count":     {sequence(add(0), expire(passed), add(1).at(2*passed), expire(ahead)), values(5), back},
 
+		"a set misses the TTL of a value":    {sequence(put(0), expire(passed), a.seeing(), b), members("a", "b"), ""},
+		"a TTL has seen both types":          {sequence(put(0), a.seeing(), expire(passed), b), members("b"), back},
+		"a set misses the TTL of a set":      {sequence(a, expire(passed), a.seeing(), b), members("b"), back},
+		"the value was deleted before a TTL": {sequence(put(0), del(), a, expire(passed), a.seeing(), b), members("b"), back},
+
 		"a late write wipes a cart":        {sequence(a, expire(passed), expire(ahead), b.seeing(0, 1).at(2*passed)), members("b"), lost},
 		"an addition misses the extension": {sequence(a, expire(passed), b, expire(ahead).seeing(0, 1)), members("a"), lost},
 		"a late removal is undone":         {sequence(a, expire(passed), expire(ahead), remove("a").seeing(0, 1).at(2*passed)), members("a"), back},

@@ -38,7 +38,22 @@ func (v verdicts) keepsExpiry(i, n int) bool {
 	mayBeNewKey := func(k int, o *Write) bool {
 		return !e.Seen.Has(k) && !w.precedes(o) && (o.mayEmptyKey() || v.MayHavePassed(o, w.Ended))
 	}
-	return w.Seen.Has(n) && !v.Any(mayBeNewKey)
+	return w.Seen.Has(n) && !v.Any(mayBeNewKey) && !v.mayMissType(n, w.Type)
+}
+
+// mayMissType reports whether write n may have set the TTL of a key of another type, while a concurrent write has added content of this
+// type: "A value or counter does not share its TTL with a set or map that was written concurrently".
+func (v verdicts) mayMissType(n int, typ Type) bool {
+	e := &v.Writes[n]
+	sharesTTL := func(o *Write) bool { return (o.Type == Value) == (typ == Value) }
+	mayBeFound := func(k int, o *Write) bool {
+		deletes := func(d int, r *Write) bool { return r.RemovesAll && r.Seen.Has(k) && e.Seen.Has(d) }
+		return len(o.Adds) > 0 && !sharesTTL(o) && !e.precedes(o) && !v.Any(deletes)
+	}
+	isConcurrent := func(k int, o *Write) bool {
+		return k != n && len(o.Adds) > 0 && sharesTTL(o) && !e.Seen.Has(k) && !o.Seen.Has(n)
+	}
+	return v.Any(mayBeFound) && v.Any(isConcurrent)
 }
 
 // latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set for write i: "the expiry
