@@ -50,6 +50,9 @@ func SetAside(o Options, drivers ...Driver) (folder string, err error) {
 
 // ListAside returns the folders with data that SetAside has renamed, sorted. It does not lock the directory.
 func ListAside(o Options, drivers ...Driver) (folders []string, err error) {
+	if driver, err := o.WithDefaults().driver(drivers); err != nil || !driver.Durable {
+		return nil, err
+	}
 	d, err := o.directory(drivers)
 	if err != nil {
 		return nil, err

@@ -22,9 +22,6 @@ func (s *Service) SetAside() []string { return *cmp.Or(s.aside.Load(), new([]str
 
 // listAside updates the result of SetAside.
 func (s *Service) listAside() {
-	if s.options.Storage.Engine == "memory" {
-		return
-	}
 	if folders, err := engines.ListAside(s.options.Storage); err == nil {
 		s.aside.Store(&folders)
 	}

@@ -18,8 +18,8 @@ func (d *Disk) noteVerified(p *roster.Peer) {
 	}
 }
 
-// verify ends the doubts about this node's disk, and about the disks of its peers. Old copies confirm each other, so a disk
-// is verified only if a verified and filled member is among those that have confirmed it, or if all members have.
+// verify marks this node's confirmed disk as verified. Old disks confirm each other, so that needs the confirmation of a verified
+// and filled member, or of all members. If the disk replaces an old one, verify also notes when the disks of all peers are verified.
 func (d *Disk) verify(now core.Now) {
 	if !d.Verified && d.Confirmed && (d.hasWitness || d.hasAllPeers(d.confirmedBy)) {
 		d.Verified, d.due = true, now.Mono
@@ -38,17 +38,21 @@ func (d *Disk) hasAllPeers(set map[id.Node]bool) bool {
 // needsAnswers reports whether there may be members that this node does not trust.
 func (d *Disk) needsAnswers() bool { return !d.Verified || d.replacesOld && d.roster.Cluster != 0 }
 
-// keepsProof reports whether peers get only the stamp that the disk had before it was served without being verified.
+// keepsProof reports whether the node keeps the stamp with which its disk was found, and tells its peers no newer stamp. A member
+// that returns can then still prove that the disk is old.
 func (d *Disk) keepsProof() bool {
 	return !d.Verified && (!d.Confirmed || !bug.On(bug.OverwriteProof))
 }
 
 // Trusts reports whether this node may exchange data with a member.
 func (d *Disk) Trusts(n id.Node) bool {
-	if d.replacesOld && !d.verifiedPeers[n] {
+	switch {
+	case d.replacesOld && !d.verifiedPeers[n]:
 		return false
+	case bug.On(bug.ServeBeforeConfirmation), d.Confirmed && bug.On(bug.TrustUnverified):
+		return true
 	}
-	return d.Verified || d.confirmedBy[n] || bug.On(bug.ServeBeforeConfirmation) || d.Confirmed && bug.On(bug.TrustUnverified)
+	return d.Verified || d.confirmedBy[n]
 }
 
 // Untrusted returns the members with which this node exchanges no data, sorted.
