@@ -5759,8 +5759,10 @@ type Refused struct {
 	Why   Refusal                `protobuf:"varint,1,opt,name=why,proto3,enum=dynamo.v1.Refusal" json:"why,omitempty"`
 	// Attempt is that of a refused Forward, and clock the monotonic time of the node that refuses it, in nanoseconds
 	// since its start. Both are 0 for other requests, and from older releases.
-	Attempt       uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	Clock         int64  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
+	Attempt uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Clock   int64  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Searching is set if the write became late while the node searched for versions that its client has seen.
+	Searching     bool `protobuf:"varint,4,opt,name=searching,proto3" json:"searching,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5814,6 +5816,13 @@ func (x *Refused) GetClock() int64 {
 		return x.Clock
 	}
 	return 0
+}
+
+func (x *Refused) GetSearching() bool {
+	if x != nil {
+		return x.Searching
+	}
+	return false
 }
 
 // Gossip sends the sender's state of the cluster and asks for the receiver's.
@@ -7319,11 +7328,12 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\adecided\x18\a \x01(\fR\adecided\"4\n" +
 	"\x06Ballot\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x06R\x05start\"_\n" +
+	"\x05start\x18\x02 \x01(\x06R\x05start\"}\n" +
 	"\aRefused\x12$\n" +
 	"\x03why\x18\x01 \x01(\x0e2\x12.dynamo.v1.RefusalR\x03why\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"6\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\x12\x1c\n" +
+	"\tsearching\x18\x04 \x01(\bR\tsearching\"6\n" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +

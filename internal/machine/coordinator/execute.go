@@ -228,10 +228,11 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
 			why = core.RefusedExpired
 		}
+		refusal := core.Refused{Why: why, Searching: why == core.RefusedLate && r.found.searches > 0 && r.lacksSeen()}
 		if retry := c.executed.refuse(key, m.Attempt); retry != nil {
-			c.refuse(now, retry, why, out)
+			c.sendRefusal(now, retry, refusal, out)
 		}
-		c.refuse(now, r.from, why, out)
+		c.sendRefusal(now, r.from, refusal, out)
 		return
 	}
 	// A failure does not answer a retry, because a copy of that retry may still be executed.
@@ -258,9 +259,13 @@ func (r *request) refusalOf(now core.Now, result core.Result) core.Refusal {
 }
 
 func (c *Coordinator) refuse(now core.Now, e *core.Envelope, why core.Refusal, out *core.Out) {
-	refusal := &core.Refused{Why: why}
+	c.sendRefusal(now, e, core.Refused{Why: why}, out)
+}
+
+// sendRefusal answers a request. If that is a forward, it adds the attempt and this node's clock to the refusal.
+func (c *Coordinator) sendRefusal(now core.Now, e *core.Envelope, refusal core.Refused, out *core.Out) {
 	if m, ok := e.Msg.(*core.Forward); ok {
 		refusal.Attempt, refusal.Clock = m.Attempt, now.Mono
 	}
-	out.Sends = append(out.Sends, c.reply(now, e, refusal))
+	out.Sends = append(out.Sends, c.reply(now, e, &refusal))
 }

@@ -194,6 +194,7 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	case m.Why == core.RefusedLate:
 		fs.executors = slices.DeleteFunc(fs.executors, func(e executor) bool { return e.node == p.Node })
 		t.late, p.slack = t.late+1, now.Mono-p.sent
+		f.r.refusals.searching = f.r.refusals.searching || m.Searching
 	case m.Why != core.RefusedExpired && !mayBeCopy:
 		fs.notExecuted(p.Node)
 	}
@@ -366,13 +367,18 @@ func (f *forwarding) fail() outcome {
 		code = core.CodeClockTooLong
 	case why.full:
 		code = core.CodeStorageFull
+	case why.searching:
+		code = core.CodeStale
 	}
 	return finishWith(f.r.withoutVotes(code))
 }
 
 func (f *forwarding) expire(core.Now, *core.Out) outcome {
-	if f.held != nil {
+	switch {
+	case f.held != nil:
 		return finishWith(*f.held)
+	case f.r.refusals.searching:
+		return finishWith(f.r.withoutVotes(core.CodeStale))
 	}
 	return finishWith(f.r.withoutVotes(core.CodeTimeout))
 }

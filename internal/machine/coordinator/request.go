@@ -77,6 +77,8 @@ type refusals struct {
 	overloaded bool
 	// longClock is set if the write would have made the clock of the key too long at a node.
 	longClock bool
+	// searching is set if a node has run out of time while it searched for what the client has seen.
+	searching bool
 }
 
 // reset frees the slot. It keeps the memory of its lists.

@@ -25,6 +25,10 @@ const (
 	// to owners, and from the hints of a node that leaves to those of another one. Each question alone
 	// could miss it on its way.
 	searchSteps = 4
+
+	// answerShare is the part of its remaining time that a forwarded write does not use for searches, so that the answer `stale`
+	// reaches the forwarding node before the deadline.
+	answerShare = 10
 )
 
 // searching looks for what a client has seen and the answers to its read lack. It asks every member, since
@@ -61,6 +65,9 @@ func (s *searching) stop() {
 func (s *searching) begin(now core.Now, out *core.Out) outcome {
 	r := s.r
 	r.calls.policy = policy{}
+	if r.from != nil && r.found.searches == 0 {
+		r.Deadline -= (r.Deadline - now.Mono) / answerShare
+	}
 	r.found.searches++
 	if r.c.searches >= maxSearches {
 		return s.pause(now, out)

@@ -237,3 +237,52 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, core.CodeStale)
 	}
 }
+
+// searchForForward forwards an increment to an owner while the only node with what its client has seen is down. It returns the
+// owner's answer, which must come before the sender's deadline.
+func searchForForward(t *testing.T, beginWithin time.Duration) core.Message {
+	t.Helper()
+	b := newBench(t, "a", 4)
+	b.typesView(b.Coordinator.view.ReadLayout())
+	r, m := b.increment(), b.forwardOf()
+	_, fallbacks := b.preference(r.Key.Name())
+	b.believe(core.Dead, fallbacks[0])
+	m.Op, m.Key, m.Value, m.Update = r.Op, r.Key, nil, r.Update
+	m.Context, m.BeginBy = countAt(t, version.Siblings{}, "c", 5).Clock, b.now.Mono+beginWithin
+	b.forward(m, 1)
+	for deadline := b.now.Mono + m.Timeout; b.now.Mono < deadline; b.pass(50 * ms) {
+		if len(b.sent) == 1 && b.sent[0].Reply {
+			return b.sent[0].Msg
+		}
+		nothingStored().serve(b)
+	}
+	t.Fatal("the sender gets no answer before its deadline")
+	return nil
+}
+
+func TestForwardedSearchEndsBeforeTheDeadline(t *testing.T) {
+	answer := searchForForward(t, time.Second)
+	if m, ok := answer.(*core.Forwarded); !ok || m.Result.Code != core.CodeStale || m.Result.Outcome != core.NotWritten {
+		t.Errorf("%+v; want %v", answer, core.CodeStale)
+	}
+}
+
+// Owners refuse a forward that has become late during their search. The client learns that cause, also if other owners are silent.
+func TestForwardThatIsLateAfterASearchIsStale(t *testing.T) {
+	refusal := *searchForForward(t, 200*ms).(*core.Refused)
+	for refusals, want := range map[int]core.Outcome{1: core.Unknown, 3 * (1 + maxLate): core.NotWritten} {
+		b := newBench(t, "f", 6)
+		r := b.put(false)
+		r.Options.Quorum = core.QuorumStrict
+		b.submit(r)
+		for range refusals {
+			e := b.take(b.sent[0].To)
+			refusal.Attempt, refusal.Clock = e.Msg.(*core.Forward).Attempt, b.peerClock()
+			b.answer(e, &refusal)
+		}
+		b.pass(2 * time.Second)
+		if got := b.result(); got.Code != core.CodeStale || got.Outcome != want {
+			t.Errorf("after %d refusals: %v and %v; want %v and %v", refusals, got.Code, got.Outcome, core.CodeStale, want)
+		}
+	}
+}

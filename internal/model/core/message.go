@@ -198,6 +198,8 @@ type (
 		// requests, and from older releases.
 		Attempt uint32
 		Clock   time.Duration
+		// Searching is set if the write became late while the node searched for versions that its client has seen.
+		Searching bool
 	}
 
 	// Gossip has what its sender knows about the cluster, and asks for the same. Only Control

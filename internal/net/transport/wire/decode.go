@@ -244,7 +244,7 @@ func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 
 func refused(in *dynamov1.Refused) (core.Message, error) {
 	why, err := refusal(in.Why)
-	return &core.Refused{Why: why, Attempt: in.Attempt, Clock: time.Duration(in.Clock)}, err
+	return &core.Refused{Why: why, Attempt: in.Attempt, Clock: time.Duration(in.Clock), Searching: in.Searching}, err
 }
 
 func forward(in *dynamov1.Forward) (core.Message, error) {

@@ -120,7 +120,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		c.readReply(&s.reply, m)
 		out.Message = &s.replyOf
 	case *core.Refused:
-		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock)}}
+		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock), Searching: m.Searching}}
 	case *core.Forward:
 		out.Message = &dynamov1.Envelope_Forward{Forward: c.forward(m)}
 	case *core.Forwarded:

@@ -390,7 +390,10 @@ func genMessage(t *rapid.T) core.Message {
 		return genPullReply(t)
 	case 8:
 		why := rapid.IntRange(int(core.RefusedStale), int(core.RefusedLate)).Draw(t, "refusal")
-		return &core.Refused{Why: core.Refusal(why), Attempt: rapid.Uint32().Draw(t, "attempt"), Clock: time.Duration(rapid.Int64().Draw(t, "clock"))}
+		return &core.Refused{
+			Why: core.Refusal(why), Attempt: rapid.Uint32().Draw(t, "attempt"), Clock: time.Duration(rapid.Int64().Draw(t, "clock")),
+			Searching: rapid.Bool().Draw(t, "searching"),
+		}
 	case 9:
 		return &core.Gossip{State: genState(t)}
 	case 10:
@@ -558,7 +561,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
 		&core.Listed{Same: true, Unfilled: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
-		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},
+		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
 		&core.Slice{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}},
