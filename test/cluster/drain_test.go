@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -17,6 +18,11 @@ func TestDrainDatacentre(t *testing.T) {
 			t.Fatalf("%s at %s prints\n%s\nwant %q", command, p.ID, out, want)
 		}
 	}
+	file := filepath.Join(t.TempDir(), "us.bak")
+	expect(us[0], "dynamo backup "+file, " in datacentre us\n")
+	expect(eu[0], "dynamo restore "+file, "written in datacentre eu\n")
+	expect(us[0], "dynamo export --json", `"datacentre":"us"`)
+	expect(eu[0], `echo '{"key":"a","value":1}' | dynamo import`, "1 key written in datacentre eu\n")
 	load := loadDatacentre(t, "us", us[0].Addr)
 	expect(eu[0], "dynamo leave --datacentre us", "ask one of them, for example at "+us[0].Addr)
 	expect(us[0], "dynamo leave n4 --datacentre us", "name either a node or --datacentre")
@@ -24,6 +30,7 @@ func TestDrainDatacentre(t *testing.T) {
 	expect(us[1], "dynamo leave --datacentre us --wait", "us is drained; stop its nodes")
 	expect(us[1], "dynamo status", "replication lag from us to eu: at most ")
 	expect(us[2], "dynamo put k v", "its datacentre is leaving")
+	expect(us[1], "dynamo export", "use --addr with a node of another datacentre")
 	expect(eu[0], "dynamo leave --datacentre eu", "us is leaving too")
 	us[2].awaitMetric("dynamo_datacentre_leaving", 1)
 	if lag := us[1].metric(`dynamo_replication_lag_seconds{from="us",to="eu"}`); lag < 1 || lag > patience.Seconds() {

@@ -117,6 +117,9 @@ type Member struct {
 	DiskHangs bool `json:"disk_hangs,omitzero"`
 	// Unplaced means that the member's datacentre has no replicas, although other datacentres have their own.
 	Unplaced bool `json:"unplaced,omitzero"`
+	// UsesDatacentre is the datacentre whose replicas answer the member's requests. It is absent unless that is not the
+	// member's own one, as while the member moves or waits for its first replicas.
+	UsesDatacentre string `json:"uses_datacentre,omitempty"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
 	TooOld bool    `json:"too_old,omitzero"`
 	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
@@ -318,6 +321,9 @@ func membersOf(st *core.ClusterStatus) []Member {
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
 			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs, Unplaced: isUnplaced(st, m.Datacentre),
 			KeepsTables: m.Fill.Kept != core.KeptNone, NeedsSalvage: m.Fill.Kept == core.KeptNeeded,
+		}
+		if site := st.DecisionsOf(m.Site); site != nil && site.Home != m.Datacentre {
+			out[i].UsesDatacentre = site.Home
 		}
 		if m.ID == st.Self {
 			out[i].DiskHangs = st.DiskHangs

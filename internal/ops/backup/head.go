@@ -52,6 +52,8 @@ type Head struct {
 	Partitions int       `json:"partitions"`
 	Nodes      int       `json:"nodes"` // of the cluster
 	Began      time.Time `json:"began"`
+	// Datacentre is the one that was read. It is empty if all nodes share one set of replicas, and in backups of older releases.
+	Datacentre string `json:"datacentre,omitempty"`
 	// Since is the ID of the backup that this one is based on. It has only what has changed since. Empty:
 	// it has everything.
 	Since string `json:"since,omitempty"`

@@ -32,8 +32,9 @@ const (
 type Nodes struct {
 	client *nodehttp.Client
 	all    []*node
-	// cluster and highestVersion are from the status with which the command began.
+	// These fields are from the status with which the command began.
 	cluster        string
+	datacentre     string // empty if all nodes share one set of replicas
 	highestVersion uint64
 
 	mu  sync.Mutex // held while say runs
@@ -54,6 +55,8 @@ type node struct {
 // NewNodes returns the nodes that one of them knows. addr is the address of that one, which may differ
 // from the one that it has in the cluster. o has the TLS and the user of the client.
 // say gets lines for the user.
+//
+// It leaves out datacentres with other replicas, because they may lack writes that this one has acknowledged.
 func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(string)) *Nodes {
 	o.IdlePerNode, o.Silence = max(readersPerNode, writersPerNode), silence
 	if o.Dial == nil {
@@ -61,10 +64,15 @@ func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(s
 			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 		}
 	}
-	n := &Nodes{client: nodehttp.New(o), all: []*node{{addr: addr}}, cluster: st.Cluster, highestVersion: highestVersionOf(st), say: say}
+	n := &Nodes{
+		client: nodehttp.New(o), all: []*node{{addr: addr}}, say: say,
+		cluster: st.Cluster, datacentre: st.Home(), highestVersion: highestVersionOf(st),
+	}
 	for _, m := range st.Members {
 		// A node that is joining has no partitions yet, but will soon.
-		if m.ID != st.Node && m.Status != "dead" && m.State != "left" && m.State != "spare" && len(n.all) < maxNodes {
+		usable := m.Status != "dead" && m.State != "left" && m.State != "spare"
+		local := n.datacentre == "" || m.Home() == n.datacentre
+		if m.ID != st.Node && usable && local && len(n.all) < maxNodes {
 			n.all = append(n.all, &node{addr: m.Address})
 		}
 	}

@@ -49,7 +49,7 @@ func ReadRecords(ctx context.Context, n *Nodes, st *nodestatus.Status, skipGuard
 // WriteRecords writes records as Restore does, and ignores the files in o. No two records may have the same name. different
 // is the number of the present keys that have other values than their records, and have kept them.
 func WriteRecords(ctx context.Context, o *RestoreOptions, records iter.Seq[Record]) (_ *Restoration, different uint64, err error) {
-	r := &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes)}
+	r := newRestoring(o)
 	type job struct {
 		batch
 		all []Record // batch.records shrinks

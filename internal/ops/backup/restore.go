@@ -58,6 +58,8 @@ type Restoration struct {
 	Restored
 	MoreFailed int `json:"more_failed,omitzero"` // keys that are not listed
 	Damages        // parts of the backup that are missing
+	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
+	Datacentre string `json:"datacentre,omitempty"`
 }
 
 // batch has the records of a request.
@@ -81,10 +83,14 @@ type restoring struct {
 	total  int64
 }
 
+func newRestoring(o *RestoreOptions) *restoring {
+	return &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes), result: Restoration{Datacentre: o.Nodes.datacentre}}
+}
+
 // Restore writes the keys of a backup into a cluster. It reads around damaged parts. The result counts what
 // was done, also after an error.
 func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
-	r := &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes)}
+	r := newRestoring(o)
 	r.result.Failed, r.result.Damage = []FailedKey{}, []Damage{}
 	if len(o.Paths) == 0 {
 		return &r.result, r.restoreStream(ctx)

@@ -78,7 +78,7 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 	defer func() { err = errors.Join(err, since.close()) }()
 	head := Head{
 		ID: newID(), Cluster: o.Status.Cluster, Partitions: o.Status.Layout.Partitions, Nodes: len(o.Status.Members), Began: time.Now().UTC(),
-		HighestVersion: highestVersionOf(o.Status),
+		HighestVersion: highestVersionOf(o.Status), Datacentre: o.Nodes.datacentre,
 	}
 	if len(since) > 0 {
 		last := since[len(since)-1]

@@ -64,6 +64,8 @@ func resume(c *Codec, in io.Reader, h *Head, seen func(Progress)) (*writer, erro
 		return nil, err
 	case head.Cluster != h.Cluster || head.Partitions != h.Partitions:
 		return nil, fmt.Errorf("it has an interrupted backup of the cluster %s, and this is the cluster %s; name another file", head.Cluster, h.Cluster)
+	case head.Datacentre != "" && head.Datacentre != h.Datacentre:
+		return nil, fmt.Errorf("it has an interrupted backup of the datacentre %q; continue it at a node there, or name another file", head.Datacentre)
 	case head.Since != h.Since:
 		return nil, errors.New("it has an interrupted backup with other files for --since; use the same ones, or name another file")
 	}

@@ -23,6 +23,7 @@ type ExportOptions struct {
 	Read       func(each func(*backup.Block) error) (partial int, err error)
 	Partitions int    // the number of blocks that are the last of their partitions
 	Prefix     []byte // of the keys to export
+	Datacentre string // that Read uses
 	Progress   func(backup.Progress)
 }
 
@@ -33,11 +34,14 @@ type Exported struct {
 	Bytes   int64  `json:"bytes"`   // before compression
 	// Partial is the number of partitions that were read from too few filled owners.
 	Partial int `json:"partial_partitions"`
+	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
+	Datacentre string `json:"datacentre,omitempty"`
 }
 
 // Export writes a line for each key, in no particular order.
 func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
+	e.Datacentre = o.Datacentre
 	e.Partial, err = o.Read(func(b *backup.Block) error {
 		for i := range b.Records {
 			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Name(), o.Prefix) {

@@ -44,6 +44,8 @@ type Imported struct {
 	MoreBad   int       `json:"more_bad"`  // lines that nodes have refused, and that are not listed
 	// StoppedAt is the bad line behind which nothing was read; 0: there is none.
 	StoppedAt uint64 `json:"stopped_at,omitzero"`
+	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
+	Datacentre string `json:"datacentre,omitempty"`
 }
 
 // BadLine is a line that was not imported, and why.
@@ -147,6 +149,7 @@ func (m *importing) noteBad(n backup.Name, why error) {
 // count adds the answers of the nodes to the result.
 func (m *importing) count(done *backup.Restoration, different uint64) {
 	r := &m.result
+	r.Datacentre = done.Datacentre
 	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Ended, done.MoreFailed
 	for _, f := range done.Failed {
 		name := f.Name()

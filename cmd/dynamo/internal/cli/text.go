@@ -81,6 +81,9 @@ func colourOf(cell string) string {
 	return ""
 }
 
+// Visible returns a text that cannot send commands to a terminal.
+func Visible(text string) string { return visible(text, "") }
+
 // visible returns a text for a terminal. Characters that cannot be seen become escapes, as in Go, except those in keep.
 func visible(text, keep string) string {
 	var b strings.Builder

@@ -52,6 +52,7 @@ func newBackup() *cobra.Command {
 read from a quorum, with all siblings and their times. Guarded keys of all
 databases are included. With - the backup goes to standard output.
 
+If datacentres have their own replicas, only that of the node in --addr is read.
 If the command is interrupted, run it again to continue.
 
 With --since the backup has only what has changed since an earlier one. Name
@@ -129,8 +130,16 @@ func infoText(i *backup.Info) string {
 		keys = fmt.Sprintf("%s changed, %d gone", keys, i.Gone)
 		id += ", based on " + i.Since
 	}
-	return fmt.Sprintf("%s: %s, %s, read from %s to %s\n  cluster %s, backup %s", i.File, keys, storage.Size(uint64(i.Bytes)),
-		i.Began.Format(time.RFC3339), i.Ended.Format(time.RFC3339), i.Cluster, id)
+	return fmt.Sprintf("%s: %s, %s, read from %s to %s%s\n  cluster %s, backup %s", i.File, keys, storage.Size(uint64(i.Bytes)),
+		i.Began.Format(time.RFC3339), i.Ended.Format(time.RFC3339), inDatacentre(i.Datacentre), i.Cluster, id)
+}
+
+// inDatacentre returns the end of a summary that names the datacentre, if there is one.
+func inDatacentre(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " in datacentre " + cli.Visible(name)
 }
 
 // keysText returns a number of keys, with that of the guarded ones among them.
@@ -189,11 +198,14 @@ func listDamage(b *cli.Page, s *backup.Damages) {
 	})
 }
 
-// nodesOf asks a node for the others.
+// nodesOf asks a node for the others in its datacentre.
 func nodesOf(ctx context.Context, q *remote.Node, p *cli.Progress) (*nodestatus.Status, *backup.Nodes, error) {
 	var st nodestatus.Status
 	if _, err := q.Fetch(ctx, &nodehttp.Request{Path: "/v1/status"}, &st); err != nil {
 		return nil, nil, err
+	}
+	if st.Drain != nil {
+		return nil, nil, cli.Exitf(cli.ExitNotDone, "%s is leaving and refuses clients; use --addr with a node of another datacentre", st.Drain.Datacentre)
 	}
 	o, err := q.Access.Options()
 	if err != nil {

@@ -119,6 +119,7 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 			return backup.ReadRecords(cmd.Context(), nodes, st, e.skipGuarded, each)
 		},
 		Partitions: st.Layout.Partitions,
+		Datacentre: st.Home(),
 		Progress:   func(now backup.Progress) { ofBackup(p, now) },
 	})
 }
@@ -163,6 +164,6 @@ func (e *export) write(cmd *cobra.Command, path string, p *cli.Progress, o *json
 	if err != nil {
 		return transferError(err, "the export is not complete")
 	}
-	text := fmt.Sprintf("%s exported, %s\n", keysText(result.Keys, result.Guarded), storage.Size(uint64(result.Bytes)))
+	text := fmt.Sprintf("%s exported%s, %s\n", keysText(result.Keys, result.Guarded), inDatacentre(result.Datacentre), storage.Size(uint64(result.Bytes)))
 	return cli.PrintResult(cmd, e.JSON, &result, text)
 }

@@ -170,7 +170,7 @@ func sizeOf(in io.Reader) int64 {
 // text returns the result as text.
 func (m *importation) text(result *jsonl.Imported) string {
 	var b cli.Page
-	listWritten(&b, result.Written, m.options.DryRun)
+	listWritten(&b, result.Written, m.options.DryRun, result.Datacentre)
 	listCount(&b, result.Same, "not changed: same values as in the file")
 	listCount(&b, result.Different, "not changed: exists with other values or another expiry; --replace replaces them")
 	listCount(&b, result.Expired, "left out: expired")

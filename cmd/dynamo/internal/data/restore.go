@@ -113,7 +113,7 @@ func ofWriting(p *cli.Progress, part string, dryRun bool) func(keys uint64, read
 // text returns the result as text.
 func (r *restoration) text(result *backup.Restoration) string {
 	var b cli.Page
-	listWritten(&b, result.Written, r.dryRun)
+	listWritten(&b, result.Written, r.dryRun, result.Datacentre)
 	if r.replace {
 		listCount(&b, result.Present, "not changed: same values as in the backup")
 	} else {
@@ -136,12 +136,12 @@ func (r *restoration) text(result *backup.Restoration) string {
 }
 
 // listWritten adds the line for the keys that were written.
-func listWritten(b *cli.Page, n uint64, dryRun bool) {
+func listWritten(b *cli.Page, n uint64, dryRun bool, datacentre string) {
 	verb := "written"
 	if dryRun {
 		verb = "would be written"
 	}
-	b.Linef("%s %s", cli.Plural(n, "key"), verb)
+	b.Linef("%s %s%s", cli.Plural(n, "key"), verb, inDatacentre(datacentre))
 }
 
 // listCount adds a line that says what became of some keys, unless there are none.
