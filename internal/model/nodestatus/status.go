@@ -287,8 +287,16 @@ func guardedOf(st *core.ClusterStatus) *Guarded {
 	g := st.Guarded()
 	return &Guarded{
 		Partitions: g.Partitions, Unavailable: g.Unavailable, Lost: g.Lost, Changing: st.GuardedKeysMove(), Copying: namesOf(g.Copying),
-		Lacking: g.Lacking, Behind: namesOf(g.Behind), HighestVersion: uint64(core.FirstBallot(st.Guard.Name.Number+1)) - 1,
+		Lacking: g.Lacking, Behind: namesOf(g.Behind), HighestVersion: HighestVersionOf(st),
 	}
+}
+
+// HighestVersionOf returns the highest version that a guarded key can have at present, or 0 if the cluster has had none.
+func HighestVersionOf(st *core.ClusterStatus) uint64 {
+	if st.Guard == nil {
+		return 0
+	}
+	return uint64(core.FirstBallot(st.Guard.Name.Number+1)) - 1
 }
 
 // blockedOf returns the members that do not answer, and that a layout change or the move of guarded keys waits for.

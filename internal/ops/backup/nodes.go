@@ -94,9 +94,10 @@ type answerError struct{ addr, code, message string }
 
 func (e *answerError) Error() string { return e.addr + ": " + e.message }
 
-// ask sends a request to a node. The caller closes the body of the answer.
-func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, body []byte) (*http.Response, error) {
-	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: map[string]string{FormatHeader: strconv.Itoa(formatRows)}, Body: body}
+// ask sends a request to a node. prefix is that of all its keys. The caller closes the body of the answer.
+func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, prefix, body []byte) (*http.Response, error) {
+	header := map[string]string{FormatHeader: strconv.Itoa(formatRows), PrefixHeader: url.PathEscape(string(prefix))}
+	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: header, Body: body}
 	if body != nil {
 		r.Method = http.MethodPost
 	}

@@ -10,15 +10,18 @@ import (
 )
 
 // ReadRecords reads all data of a cluster as Take does, and calls each with one block at a time. It passes no key twice,
-// also if nodes fail. partial is the number of partitions that were read from too few filled owners.
-func ReadRecords(ctx context.Context, n *Nodes, st *nodestatus.Status, skipGuarded bool, each func(*Block) error) (partial int, err error) {
+// also if nodes fail. partial is the number of partitions that were read from too few filled owners. Nodes leave out the
+// keys without the prefix, unless they run an older release.
+func ReadRecords(
+	ctx context.Context, n *Nodes, st *nodestatus.Status, prefix []byte, skipGuarded bool, each func(*Block) error,
+) (partial int, err error) {
 	partitions := st.Layout.Partitions
 	if partitions == 0 {
 		return 0, errNoLayout
 	}
 	codec := NewCodec(maxSectionBytes)
 	var one sync.Mutex // held for a block, so that the others wait compressed
-	t := &taking{TakeOptions: &TakeOptions{Nodes: n, Status: st, SkipGuarded: skipGuarded}, name: "export"}
+	t := &taking{TakeOptions: &TakeOptions{Nodes: n, Status: st, SkipGuarded: skipGuarded}, prefix: prefix, name: "export"}
 	t.store = func(f *frame, p *piece) error {
 		one.Lock()
 		defer one.Unlock()

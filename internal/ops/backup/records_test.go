@@ -2,7 +2,9 @@ package backup_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -14,7 +16,7 @@ import (
 func (c *cluster) readRecords() (all []backup.Record) {
 	c.t.Helper()
 	st := c.nodestatus()
-	_, err := backup.ReadRecords(c.t.Context(), c.nodes, &st, false, func(b *backup.Block) error {
+	_, err := backup.ReadRecords(c.t.Context(), c.nodes, &st, nil, false, func(b *backup.Block) error {
 		all = append(all, b.Records...)
 		return nil
 	})
@@ -66,8 +68,35 @@ func TestReadRecordsIntoFullDisk(t *testing.T) {
 	t.Parallel()
 	c, full := newCluster(t, 1, 4), errors.New("no space")
 	st := c.nodestatus()
-	_, err := backup.ReadRecords(t.Context(), c.nodes, &st, false, func(*backup.Block) error { return full })
+	_, err := backup.ReadRecords(t.Context(), c.nodes, &st, nil, false, func(*backup.Block) error { return full })
 	if !errors.Is(err, full) || len(c.said) > 0 {
 		t.Errorf("%v, after %q", err, c.said)
+	}
+}
+
+// Blocks name no key without the prefix, not even as the place where the next block begins.
+func TestReadRecordsWithPrefix(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 1)
+	large := strings.Repeat("v", 200<<10) // so that each page is a block
+	for i := range 30 {
+		c.overwrite(fmt.Sprint("secret/", i), large)
+		c.putGuarded(1, fmt.Sprint("secret/", i), text(large))
+	}
+	want := []string{"my +%/1", "my +%/2", "my +%/3"}
+	c.overwrite(want[0], "v")
+	c.overwrite(want[1], "v")
+	c.putGuarded(2, want[2], text("v"))
+	var keys, ends []string
+	_, err := backup.ReadRecords(t.Context(), c.nodes, new(c.nodestatus()), []byte("my +%/"), false, func(b *backup.Block) error {
+		for _, r := range b.Records {
+			keys = append(keys, r.Key.String())
+		}
+		ends = append(ends, b.Through.Key.String())
+		return nil
+	})
+	slices.Sort(keys)
+	if err != nil || !slices.Equal(keys, want) || len(ends) < 6 || strings.Contains(fmt.Sprint(ends), "secret") {
+		t.Errorf("the keys are %q, the blocks end at %q, and the error is %v", keys, ends, err)
 	}
 }

@@ -192,7 +192,7 @@ func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
 				r.addDamage(at)
 				continue
 			}
-			*highest = max(*highest, highestIn(b.Records))
+			*highest = max(*highest, HighestIn(b.Records))
 			for _, rec := range b.Records {
 				if !yield(rec) {
 					return
@@ -265,7 +265,7 @@ func (r *restoring) send(ctx context.Context, addr string, records []Record, rep
 	if dryRun {
 		query.Set("dry_run", "true")
 	}
-	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.codec.AppendBlock(nil, &Block{Records: records}))
+	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.Prefix, r.codec.AppendBlock(nil, &Block{Records: records}))
 	if err != nil {
 		return nil, err
 	}

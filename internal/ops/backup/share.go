@@ -130,5 +130,11 @@ func isFinal(err error) bool {
 		return true
 	}
 	a, ok := errors.AsType[*answerError](err)
-	return ok && slices.Contains([]contract.Code{contract.CodeUnsupported, contract.CodeStorageFull, contract.CodeInvalidRequest, contract.CodeTooLarge}, contract.CodeNamed(a.code))
+	return IsDenied(err) || ok && slices.Contains([]contract.Code{contract.CodeUnsupported, contract.CodeStorageFull, contract.CodeInvalidRequest, contract.CodeTooLarge}, contract.CodeNamed(a.code))
+}
+
+// IsDenied reports whether a node has refused the user, or found that the user lacks a right.
+func IsDenied(err error) bool {
+	a, ok := errors.AsType[*answerError](err)
+	return ok && (a.code == contract.CodeForbidden.String() || a.code == contract.CodeUnauthenticated.String())
 }

@@ -54,6 +54,8 @@ func TestShareGivesUp(t *testing.T) {
 	}{
 		"nodes are down":   {errors.New("down"), patience},
 		"old release":      {&answerError{code: "unsupported"}, 0},
+		"no right":         {&answerError{code: "forbidden"}, 0},
+		"removed user":     {&answerError{code: "unauthenticated"}, 0},
 		"no space":         {&answerError{code: "storage_full"}, 0},
 		"the disk is full": {&localError{errors.New("full")}, 0},
 	} {

@@ -23,6 +23,10 @@ const Path = "/v1/backup"
 // FormatHeader is the header that says which version of the format a program can store. Without it, that is 1.
 const FormatHeader = "Dynamo-Backup-Format"
 
+// PrefixHeader limits a request to the keys with a prefix, which is percent-encoded. The user then needs rights only for
+// these keys. Older nodes ignore the header, whereas they would refuse a query parameter.
+const PrefixHeader = "Dynamo-Backup-Prefix"
+
 // PartialHeader is set in an answer for which too few filled owners were read, so that it may lack keys or have old values.
 const PartialHeader = "Dynamo-Backup-Partial"
 
@@ -51,6 +55,7 @@ type TakeOptions struct {
 // taking is a running backup.
 type taking struct {
 	*TakeOptions
+	prefix  []byte // see PrefixHeader
 	since   chain
 	to      *writer
 	store   func(*frame, *piece) error // takes the next block of a piece, and advances its part
@@ -185,7 +190,7 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	if t.SkipGuarded && t.Status.Guarded != nil { // nodes of older releases do not know the parameter
 		query.Set("skip_guarded", "true")
 	}
-	answer, err := t.Nodes.ask(ctx, addr, Path, query, p.body)
+	answer, err := t.Nodes.ask(ctx, addr, Path, query, t.prefix, p.body)
 	if err != nil {
 		return err
 	}

@@ -45,15 +45,15 @@ func (c chain) highestVersion() (highest uint64) {
 		}
 		for _, at := range f.places {
 			if b, err := f.read(at, true); err == nil { // the restoration reports damage
-				highest = max(highest, highestIn(b.Records))
+				highest = max(highest, HighestIn(b.Records))
 			}
 		}
 	}
 	return highest
 }
 
-// highestIn returns the highest version of the guarded keys among records, or 0.
-func highestIn(records []Record) (highest uint64) {
+// HighestIn returns the highest version of the guarded keys among records, or 0.
+func HighestIn(records []Record) (highest uint64) {
 	for i := range records {
 		if records[i].Database != 0 {
 			highest = max(highest, records[i].Digest)
@@ -73,7 +73,7 @@ func (r *restoring) raiseVersions(ctx context.Context, cluster string, highest u
 	}
 	query := url.Values{"above": {strconv.FormatUint(farAbove(highest), 10)}}
 	err := share(ctx, r.Nodes, 1, slices.Values([]url.Values{query}), func(ctx context.Context, addr string, query *url.Values) error {
-		answer, err := r.Nodes.ask(ctx, addr, RestorePath, *query, r.codec.AppendBlock(nil, &Block{}))
+		answer, err := r.Nodes.ask(ctx, addr, RestorePath, *query, nil, r.codec.AppendBlock(nil, &Block{}))
 		if err != nil {
 			return err
 		}

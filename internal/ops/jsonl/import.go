@@ -78,7 +78,7 @@ func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, err
 		return &m.result, err
 	}
 	done, different, err := backup.WriteRecords(ctx, &backup.RestoreOptions{
-		Nodes: o.Nodes, Replace: o.Replace, DryRun: o.DryRun, Unordered: true,
+		Nodes: o.Nodes, Prefix: o.Prefix, Replace: o.Replace, DryRun: o.DryRun, Unordered: true,
 		Progress: func(keys uint64, _, _ int64) { o.Progress(keys, input.read.Load()) },
 	}, func(yield func(backup.Record) bool) { m.readAll(ctx, yield) })
 	m.count(done, different)

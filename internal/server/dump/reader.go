@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -20,6 +21,8 @@ type Query struct {
 	Span core.Range
 	// After is the key behind which reading begins. The zero name means the start of the partition.
 	After backup.Name
+	// Prefix is that of the keys to read. The blocks name no other stored key, because the client may not see them.
+	Prefix string
 	// Guarded says whether guarded keys are read after the ordinary ones.
 	Guarded bool
 	// Known has the keys of an earlier backup. Those that have not changed since are left out. If it is nil, all
@@ -39,35 +42,68 @@ type Reader struct {
 
 // NewReader returns a reader that has read nothing yet.
 func NewReader(backend rules.Backend, limits rules.Limits, q Query) *Reader {
-	return &Reader{backend: backend, limits: limits, query: q, block: backup.Block{Partition: q.Partition}, gets: 1}
+	return &Reader{backend: backend, limits: limits, query: q, block: backup.Block{Partition: q.Partition, Through: q.After}, gets: 1}
 }
 
-// Next reads the next block, which is valid until the next call. It fails only if it has read nothing.
+// Next reads the next block, which is valid until the next call. It fails only if it has made no progress.
 func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
 	r.block.Records = nil
 	for pages, size := 0, 0; ; pages++ {
 		records, through, result := r.readPage(ctx)
 		if result.Code != core.CodeOK {
-			if pages > 0 {
+			if pages > 0 && r.endBlock() {
 				result.Code = core.CodeOK
 			}
 			return &r.block, result
 		}
 		for i := range records {
 			size += records[i].Size() + records[i].Key.Len()
+			if r.hasPrefix(records[i].Key) {
+				r.block.Records = append(r.block.Records, records[i])
+			}
 		}
-		r.block.Records = append(r.block.Records, records...)
-		r.block.Through, r.query.After = through, through
-		if r.Done() || size >= maxBlockBytes || ctx.Err() != nil {
+		r.query.After = through
+		due := r.Done() || size >= maxBlockBytes || ctx.Err() != nil
+		if due && r.endBlock() {
 			return &r.block, result
+		}
+		if ctx.Err() != nil {
+			return &r.block, core.Result{Code: core.CodeTimeout}
 		}
 	}
 }
 
+func (r *Reader) hasPrefix(key core.Key) bool {
+	return bytes.HasPrefix(key.Name(), []byte(r.query.Prefix))
+}
+
+// endBlock sets the last key that the block covers, and reports whether it has found one. If the client may not see the last
+// key that was read, it takes that of the last record, or invents one.
+func (r *Reader) endBlock() bool {
+	previous, end := r.block.Through, r.query.After
+	switch {
+	case r.Done() || r.hasPrefix(end.Key): // a client that posts known keys may read all keys
+	case len(r.block.Records) > 0:
+		end = r.block.Records[len(r.block.Records)-1].Name()
+	default:
+		first := r.query.Span.First
+		if !previous.IsZero() && previous.IsGuarded() == end.IsGuarded() {
+			first = previous.Key.Position()
+		}
+		key := rules.InventKey(first, end.Key.Position())
+		if key == nil {
+			return false
+		}
+		end.Key = core.NewKey(key)
+	}
+	r.block.Through = end
+	return true
+}
+
 // Done reports whether the latest block was the last one of the partition or of the known keys.
 func (r *Reader) Done() bool {
-	known := r.query.Known
-	return r.block.Last() || known != nil && !known.Last() && r.block.Through.Compare(known.Through) >= 0
+	known, reached := r.query.Known, r.query.After
+	return reached.IsZero() || known != nil && !known.Last() && reached.Compare(known.Through) >= 0
 }
 
 // Partial reports whether a fallback, or an owner that is not filled, has answered in place of a filled owner.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -92,12 +93,15 @@ func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.
 func authorizationIn(h http.Header) string { return strings.Join(h["Authorization"], ", ") }
 
-// keysIn returns the key or the collection of a request, or the prefix of the keys that it lists. Other requests have none.
+// keysIn returns the key or the collection of a request, or the prefix of the keys that it lists or copies. Other requests
+// have none.
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
 	case keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
 		key, err := parseKey(r.URL.EscapedPath())
 		return key.String(), err
+	case backup.Path, backup.RestorePath:
+		return transferPrefix(r)
 	case keysPath, guardedPath, collectionsPath:
 		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
 		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -181,4 +184,35 @@ func TestRefusalsOfUsers(t *testing.T) {
 			t.Errorf("the backend was asked for %s", f.asked.Key)
 		}
 	})
+}
+
+func TestTransfersWithRightsForPrefix(t *testing.T) {
+	s := guarded(t, &fake{result: found(siblings("v")), status: dividedStatus(t)})
+	const restore = "POST /v1/restore?dry_run"
+	for _, tt := range []struct {
+		request, prefix, key string
+		database             uint8
+		want                 int
+	}{
+		{restore, "cart%2F", "cart/1", 0, http.StatusOK},
+		{restore, "cart/", "user/1", 0, http.StatusBadRequest},
+		{restore, "cart/%", "cart/1", 0, http.StatusBadRequest},
+		{restore, "car", "cart/1", 0, http.StatusForbidden},
+		{restore, "cart/", "cart/1", 1, http.StatusForbidden}, // with a version of another cluster
+		{restore + "&above=7", "cart/", "cart/1", 0, http.StatusForbidden},
+		{"GET /v1/backup?partition=1", "user/", "cart/1", 0, http.StatusForbidden},
+		{"POST /v1/backup?partition=1", "cart/", "cart/1", 0, http.StatusForbidden},
+	} {
+		record := backup.Record{Key: core.NewKey(tt.key), Database: tt.database, Digest: 7, Values: []backup.Value{{Data: []byte("v")}}}
+		method, target, _ := strings.Cut(tt.request, " ")
+		body := s.codec.AppendBlock(nil, &backup.Block{Records: []backup.Record{record}})
+		r := httptest.NewRequestWithContext(t.Context(), method, target, bytes.NewReader(body))
+		r.SetBasicAuth("ann", "the secret")
+		r.Header.Set(backup.PrefixHeader, tt.prefix)
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, r)
+		if w.Code != tt.want {
+			t.Errorf("%+v: status %d: %s", tt, w.Code, w.Body)
+		}
+	}
 }

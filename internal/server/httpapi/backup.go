@@ -48,7 +48,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	control := http.NewResponseController(w)
 	reader := dump.NewReader(s.Backend, s.Limits, *q)
-	access := s.accessTo(r, "")
+	access := s.accessTo(r, q.Prefix)
 	for blocks := 0; ; blocks++ {
 		block, result := reader.Next(ctx)
 		if err := access(r.Context()); err != nil {
@@ -117,6 +117,9 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 		}
 	}
 	q := new(dump.Query)
+	if q.Prefix, err = transferPrefix(r); err != nil {
+		return nil, err
+	}
 	st := s.Backend.Status()
 	newest := st.Layouts.Newest()
 	if newest == nil {
@@ -141,6 +144,15 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	// A request for guarded keys would make a cluster that has had none decide on a guard.
 	q.Guarded = !skip && (st.Guard != nil || q.After.IsGuarded() || q.Known != nil && q.Known.HasGuarded())
 	return q, err
+}
+
+// transferPrefix returns the prefix of the keys that a request backs up or restores.
+func transferPrefix(r *http.Request) (string, error) {
+	prefix, err := url.PathUnescape(r.Header.Get(backup.PrefixHeader))
+	if err != nil || len(r.Header.Values(backup.PrefixHeader)) > 1 {
+		return "", rules.Invalidf("the header %s must have one percent-encoded prefix", backup.PrefixHeader)
+	}
+	return prefix, nil
 }
 
 // parseAfter parses the key behind which the answer begins.

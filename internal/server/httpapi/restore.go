@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"bytes"
+	"errors"
 	"net/http"
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/restore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -25,6 +28,9 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.restores.Release(1)
 	q, block, err := s.parseRestore(w, r)
+	if err == nil {
+		err = s.checkRestoredPrefix(r, q, block.Records)
+	}
 	if err != nil {
 		s.fail(w, r, refusal(core.OpPut, err))
 		return
@@ -63,4 +69,26 @@ func (s *Server) parseRestore(w http.ResponseWriter, r *http.Request) (q restore
 		}
 	}
 	return q, block, err
+}
+
+// checkRestoredPrefix returns an error if a request reaches beyond the prefix for which its rights were checked. A version
+// that this cluster cannot have issued does so too, because it raises the versions of all guarded keys.
+func (s *Server) checkRestoredPrefix(r *http.Request, q restoreQuery, records []backup.Record) error {
+	prefix, err := transferPrefix(r)
+	if err != nil || prefix == "" {
+		return err
+	}
+	for i := range records {
+		if name := records[i].Key.Name(); !bytes.HasPrefix(name, []byte(prefix)) {
+			return rules.Invalidf("the key %.60q does not have the prefix in %s", name, backup.PrefixHeader)
+		}
+	}
+	if q.above == 0 && backup.HighestIn(records) <= nodestatus.HighestVersionOf(new(s.Backend.Status())) {
+		return nil
+	}
+	err = s.accessTo(r, "")(r.Context())
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeForbidden {
+		refused.Message += "; versions from another cluster affect all guarded keys, so leave out the versions or the guarded keys"
+	}
+	return err
 }

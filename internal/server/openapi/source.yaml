@@ -636,6 +636,11 @@ paths:
       - {name: after_database, in: query, description: 'The database of that key, if it is guarded.', schema: *database}
       - {name: after_row, in: query, description: 'The sort key, if that key is the name of a collection.', schema: {type: string}}
       - {name: skip_guarded, in: query, description: Leaves out guarded keys., allowEmptyValue: true, schema: {type: boolean}}
+      - &transferPrefix
+        name: Dynamo-Backup-Prefix
+        in: header
+        description: Limits the request to the keys with this prefix, which is percent-encoded.
+        schema: {type: string, examples: [cart%2F]}
       - name: Dynamo-Backup-Format
         in: header
         description: >
@@ -646,7 +651,7 @@ paths:
       operationId: backUpPartition
       tags: [backups]
       summary: Read the keys of a partition
-      description: The answer may end early; then continue with `after`. It needs the right `read` for all keys.
+      description: The answer may end early; then continue with `after`. It needs the right `read` for all keys, or for the prefix.
       head: false
       responses: &blocks
         <<: *clusterErrors
@@ -656,7 +661,7 @@ paths:
       operationId: backUpDifferences
       tags: [backups]
       summary: Read the keys of a partition that have changed
-      description: Like `backUpPartition`, but returns only what differs from the posted keys.
+      description: Like `backUpPartition`, but returns only what differs from the posted keys. It needs the right `read` for all keys.
       requestBody: {description: A block of keys and their digests., required: true, content: *bytes}
       responses: *blocks
 
@@ -665,8 +670,9 @@ paths:
       operationId: restoreKeys
       tags: [backups]
       summary: Write the keys of a block
-      description: It needs the rights `read` and `write` for all keys.
+      description: It needs the rights `read` and `write` for the prefix. Without one, with `above`, or with higher versions than the cluster's, it needs them for all keys.
       parameters:
+        - *transferPrefix
         - {name: replace, in: query, description: Also writes keys that have values., allowEmptyValue: true, schema: {type: boolean}}
         - {name: above, in: query, description: All later versions of guarded keys are higher than this one., schema: {type: integer, format: int64, minimum: 0}}
         - dry_run

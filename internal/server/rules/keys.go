@@ -29,7 +29,7 @@ const (
 	// maxAheadValues is this limit for a list with values, of which each partition can fill a page.
 	maxAheadValues = 8
 
-	// inventTries limits the hashes of inventKey, to some tens of milliseconds.
+	// inventTries limits the hashes of InventKey, to some tens of milliseconds.
 	inventTries = 1 << 22
 )
 
@@ -373,16 +373,16 @@ func (w *walk) privateMark(s *stretch, from place) mark {
 		first = from.after.Position()
 	}
 	if !s.after.IsZero() {
-		last := s.after.Position()
-		if key := inventKey(last-(last-first)/2, last); key != nil {
+		if key := InventKey(first, s.after.Position()); key != nil {
 			return w.markAt(key)
 		}
 	}
 	return from.mark
 }
 
-// inventKey returns a key whose position is in [from, to), or nil if it would take too long to find one.
-func inventKey(from, to ring.Position) []byte {
+// InventKey returns a key whose position is in the second half of [first, to), or nil if it would take too long to find one.
+func InventKey(first, to ring.Position) []byte {
+	from := to - (to-first)/2
 	if to-from < math.MaxUint64/inventTries*4 {
 		return nil
 	}

@@ -221,6 +221,8 @@ func transferError(err error, hint string) error {
 		return cli.Exit(cli.ExitUsage, err)
 	case errors.Is(err, context.Canceled):
 		return cli.Exitf(cli.ExitNotDone, "interrupted; %s", hint)
+	case backup.IsDenied(err):
+		return &cli.Error{Code: cli.ExitNotDone, Err: err, Hint: "Use another user. With --prefix, export, import and restore need rights only for that prefix."}
 	}
 	return cli.Exitf(cli.ExitNotDone, "%w; %s", err, hint)
 }

@@ -44,7 +44,8 @@ A file must not exist yet, and gets its name only when it is complete. If the
 name ends in .gz, it is compressed. Without a file, the lines go to standard
 output, and only the exit code says that they are complete.
 
-All keys are read from the nodes, also with --prefix.
+With --prefix, a user needs the right read only for that prefix. The nodes still
+read all their keys.
 
 With --set-aside, the command asks no node. It reads the ordinary keys and rows
 from a folder that a node has set aside, also while that node runs. Such a
@@ -116,7 +117,7 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 	defer nodes.Close()
 	return e.write(cmd, path, p, &jsonl.ExportOptions{
 		Read: func(each func(*backup.Block) error) (int, error) {
-			return backup.ReadRecords(cmd.Context(), nodes, st, e.skipGuarded, each)
+			return backup.ReadRecords(cmd.Context(), nodes, st, []byte(e.prefix), e.skipGuarded, each)
 		},
 		Partitions: st.Layout.Partitions,
 		Datacentre: st.Home(),
