@@ -87,9 +87,9 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.KV/Stream":    open, // each request in it needs what the single call needs
 
 		"GET /v1/explain/": of(core.OpInspect),
-		"GET /v1/backup":   readAll,
+		"GET /v1/backup":   {rights: read}, // for the prefix of the request
 		"POST /v1/backup":  readAll,
-		"POST /v1/restore": {rights: readWrite, all: true}, // it says which values differ
+		"POST /v1/restore": {rights: readWrite}, // for the prefix of the request; it says which values differ
 
 		"POST /v1/leave":              adminAll,
 		"POST /v1/remove":             adminAll,
