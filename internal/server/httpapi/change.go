@@ -76,6 +76,11 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return q, rules.Invalidf("web pages must not change the cluster; send the request from a program")
 	}
+	if route.kind != core.StopNode { // it changes no data
+		if err := checkNoBody(r); err != nil {
+			return q, err
+		}
+	}
 	repeatable := ""
 	if route.kind == core.RemoveNodes {
 		repeatable = "node"

@@ -62,7 +62,9 @@ func (s *Server) deleteRows(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.sweep(w, r, core.OpDelete, rules.DeleteRows, "w")
+	if s.hasNoBody(w, r) {
+		s.sweep(w, r, core.OpDelete, rules.DeleteRows, "w")
+	}
 }
 
 // sweep counts or deletes rows, and answers with how far it has come.

@@ -85,7 +85,7 @@ func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
 
 // deleteGuarded deletes a guarded key, if the condition holds.
 func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
-	if c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok {
+	if c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok && s.hasNoBody(w, r) {
 		s.writeGuarded(w, r, c, cond)
 	}
 }

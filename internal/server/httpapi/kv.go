@@ -44,7 +44,7 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adju
 // withoutBody returns the handler of a delete. adjust is as for accept.
 func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := s.accept(w, r, op, adjust); ok {
+		if c, ok := s.accept(w, r, op, adjust); ok && s.hasNoBody(w, r) {
 			s.answer(w, r, c, s.do(w, r, c))
 		}
 	}

@@ -45,7 +45,8 @@ info:
     Any node takes any request. Later releases add operations, JSON fields and error codes, so ignore those that you do not know.
 
     - A node refuses a query parameter that it does not know, or that is repeated.
-    - It ignores the `Content-Type` of a request, and does not store that of a value.
+    - A request that deletes data or changes the cluster must have no body other than `{}` or `null`.
+    - A node ignores the `Content-Type` of a request, and does not store that of a value.
     - In JSON, bytes that are not UTF-8 are in base64, in a field whose name ends in `_base64`.
     - An error has a `code`, and that of a write also an `outcome`. After `unknown` the write may still take effect:
       read the key, or retry a put or delete with the same `Idempotency-Key`. Do not retry an increment.
