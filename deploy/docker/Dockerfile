@@ -5,6 +5,8 @@
 #
 # make release reads this file too, and builds the same image without Docker.
 #
+# Run it with --stop-timeout 120. Docker kills a container after 10 s by default, and a Dockerfile cannot change that.
+#
 # The image has no certificates of public authorities. Mount a file with yours, and set DYNAMO_TLS_CA.
 FROM scratch
 COPY dynamo /dynamo

@@ -24,3 +24,13 @@ func TestFailover(t *testing.T) {
 	remote.noQuorum.Store(true)
 	expect("the backup servers", map[string]bool{"n2": true, "n3": true})
 }
+
+// A pooled connection must not stay at a node that refuses its requests.
+func TestFailoverClosesConnections(t *testing.T) {
+	t.Parallel()
+	local, remote := startFaulty(t), startFaulty(t)
+	b := startHAProxy(t, append(local.addrs, remote.addrs[0]))
+	pooled := b.watch(t, "tcp")
+	local.noQuorum.Store(true)
+	awaitClosed(t, pooled)
+}

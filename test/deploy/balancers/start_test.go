@@ -27,8 +27,9 @@ const (
 
 // balancer is a running load balancer. It listens on Unix sockets, so that the tests need no fixed ports.
 type balancer struct {
-	folder string
-	client *http.Client
+	folder  string
+	client  *http.Client
+	process *procs.Process
 }
 
 // starter starts a load balancer in front of three addresses.
@@ -47,13 +48,19 @@ func forEach(t *testing.T, test func(*testing.T, starter)) {
 
 func startNginx(t *testing.T, addrs []string) *balancer {
 	t.Helper()
+	return startNginxWith(t, addrs, "master_process off;")
+}
+
+// startNginxWith starts nginx with a directive for its processes.
+func startNginxWith(t *testing.T, addrs []string, processes string) *balancer {
+	t.Helper()
 	b := newBalancer(t)
 	temporary := ""
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		temporary += fmt.Sprintf("%s_temp_path %s;\n", kind, b.path(kind))
 	}
 	config := b.configure(t, "nginx/nginx.conf",
-		"user www-data;", "daemon off; master_process off;",
+		"user www-data;", "daemon off; "+processes, "worker_processes auto", "worker_processes 1", "shutdown_timeout 2m", "shutdown_timeout 1s",
 		"worker_rlimit_nofile 131072;", "", "waiters 30000", "waiters 5",
 		"/run/nginx.pid", b.path("pid"),
 		"include /etc/nginx/modules-enabled/*.conf", "load_module "+unpacked(t, "usr/lib/nginx/modules/ngx_stream_module.so"),
@@ -81,7 +88,7 @@ func startHAProxyFor(t *testing.T, addrs []string, watchers int) *balancer {
 	}
 	config := b.configure(t, "haproxy/haproxy.cfg",
 		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", fmt.Sprint("maxconn ", watchers+100), "gt 60000", fmt.Sprint("gt ", watchers),
-		"#>", failover, "10.1.0.4:7171", addrs[len(addrs)-1],
+		"hard-stop-after 2m", "hard-stop-after 1s", "#>", failover, "10.1.0.4:7171", addrs[len(addrs)-1],
 		" port 9090", "", // the main address has /health too
 		"bind :8080", "bind "+b.path("http"),
 		"bind :6379", "bind "+b.path("tcp"),
@@ -145,6 +152,7 @@ func (b *balancer) run(t *testing.T, name string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.process = p
 	t.Cleanup(func() {
 		p.Close()
 		t.Logf("the log of %s:\n%s", name, p.Stderr())

@@ -1,9 +1,15 @@
 package balancers
 
 import (
+	"bufio"
+	"errors"
 	"io"
+	"net"
 	"net/http"
+	"os"
+	"strings"
 	"testing"
+	"time"
 )
 
 // serveWaiter begins an answer that never ends.
@@ -42,4 +48,29 @@ func TestWaitersLeaveConnections(t *testing.T) {
 			t.Errorf("a put gets %d, %v", status, err)
 		}
 	})
+}
+
+// watch returns a connection to a socket of the load balancer, on which a watch has begun.
+func (b *balancer) watch(t *testing.T, socket string) net.Conn {
+	t.Helper()
+	conn, err := b.dial(t.Context(), socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	// The deadline comes before the load balancers' own timeouts for idle connections.
+	deadlineErr := conn.SetDeadline(time.Now().Add(time.Minute))
+	_, writeErr := io.WriteString(conn, "GET /v1/watch/inbox HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	status, readErr := bufio.NewReader(conn).ReadString('\n')
+	if err := errors.Join(deadlineErr, writeErr, readErr); err != nil || !strings.Contains(status, "200") {
+		t.Fatalf("the watch gets %q, %v", status, err)
+	}
+	return conn
+}
+
+func awaitClosed(t *testing.T, conn net.Conn) {
+	t.Helper()
+	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatal("the connection stays open")
+	}
 }
