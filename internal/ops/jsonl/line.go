@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
 )
 
 // line is a key as it is exported. Bytes that are not UTF-8 are in base64, in the same fields as in the HTTP API.
@@ -58,7 +58,7 @@ func encode(r *backup.Record) ([]byte, error) {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	err := e.Encode(&l)
-	return escapeControls(b.Bytes()), err
+	return safejson.Escape(b.Bytes()), err
 }
 
 // fill sets c to a value of a key in a database.
@@ -95,19 +95,6 @@ func timeOf(nanos int64) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(0, nanos).UTC()
-}
-
-// escapeControls escapes the control characters that JSON allows in strings, because terminals obey them.
-func escapeControls(text []byte) []byte {
-	var out []byte
-	for {
-		at := bytes.IndexFunc(text, func(r rune) bool { return r > '~' && unicode.IsControl(r) })
-		if at < 0 {
-			return append(out, text...)
-		}
-		r, size := utf8.DecodeRune(text[at:])
-		out, text = fmt.Appendf(append(out, text[:at]...), `\u%04x`, r), text[at+size:]
-	}
 }
 
 // describe names a key in a message.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lmittmann/tint"
 	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
 )
 
 // Logging has the flags for the log.
@@ -54,7 +56,7 @@ func (l *Logging) Logger(cmd *cobra.Command) (*slog.Logger, error) {
 func (l *Logging) handler(w, stream io.Writer, level slog.Level) slog.Handler {
 	switch {
 	case l.Format == "json":
-		return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: withUnit})
+		return slog.NewJSONHandler(safejson.Writer{To: w}, &slog.HandlerOptions{Level: level, ReplaceAttr: withUnit})
 	case l.Format == "auto" && IsTerminal(stream):
 		return tint.NewTextHandler(w, &tint.Options{Level: level, NoColor: !Colours(stream), ReplaceAttr: withoutCommands})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 )
 
@@ -29,9 +30,14 @@ func Printf(cmd *cobra.Command, format string, args ...any) error {
 	return Write(cmd, fmt.Appendf(nil, format, args...))
 }
 
-// Write prints text or bytes to a command's standard output.
+// Write prints text or bytes to a command's standard output. With --json it escapes control characters, also in the
+// answers of nodes that a command passes on.
 func Write[T string | []byte](cmd *cobra.Command, b T) error {
-	if _, err := cmd.OutOrStdout().Write([]byte(b)); err != nil {
+	out := cmd.OutOrStdout()
+	if asJSON, _ := cmd.Flags().GetBool("json"); asJSON { // false for a command without the flag
+		out = safejson.Writer{To: out}
+	}
+	if _, err := out.Write([]byte(b)); err != nil {
 		return Exitf(ExitUsage, "standard output: %w", err)
 	}
 	return nil

@@ -73,3 +73,24 @@ func TestOtherDevicesAreNoTerminals(t *testing.T) {
 		t.Errorf("%s counts as a terminal", os.DevNull)
 	}
 }
+
+func TestJSONHasNoControlCharacters(t *testing.T) {
+	const raw, escaped = "\"é\u009b2J\x7f\"", `"é\u009b2J\u007f"`
+	var out strings.Builder
+	cmd := &cobra.Command{}
+	cmd.SetOut(&out)
+	asJSON := cmd.Flags().Bool("json", false, "")
+	if err := Write(cmd, raw); err != nil || out.String() != raw {
+		t.Errorf("a value is printed as %q, %v", out.String(), err)
+	}
+	out.Reset()
+	*asJSON = true
+	if err := Write(cmd, raw); err != nil || out.String() != escaped {
+		t.Errorf("JSON is printed as %q, %v", out.String(), err)
+	}
+	out.Reset()
+	slog.New((&Logging{Format: "json"}).handler(&out, &out, slog.LevelInfo)).Info(strings.Trim(raw, `"`))
+	if !strings.Contains(out.String(), escaped) {
+		t.Errorf("the log has %q", out.String())
+	}
+}

@@ -1,0 +1,2 @@
+// Package safejson keeps JSON from sending commands to a terminal.
+package safejson
