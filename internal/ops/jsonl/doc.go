@@ -3,7 +3,9 @@
 //
 // An export turns each record into a line (line.go). An import removes compression and UTF-16 (input.go), cuts the text
 // into objects (split.go), turns each into a record (parse.go, json.go), and refuses keys that it has had (seen.go).
-// Rows of CSV first become objects (csv.go), and templates turn such plain objects into lines (records.go).
+// Other formats (format.go) first become plain objects, which templates turn into lines (records.go). These are items of
+// DynamoDB (dynamodb.go) and tables (table.go, rows.go), whose cells have quotes (csv.go) or escapes (dump.go). A cell that can
+// be read in two ways gets a warning (doubts.go).
 //
 // # Decisions
 //

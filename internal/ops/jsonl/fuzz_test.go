@@ -56,7 +56,9 @@ func checkFile(t *testing.T, file []byte) (good int) {
 			continue
 		}
 		var plain struct{ Key, Value any }
-		if err := json.Unmarshal(object, &plain); err != nil {
+		standard := json.NewDecoder(bytes.NewReader(object))
+		standard.UseNumber() // a value may be too large for a float64
+		if err := standard.Decode(&plain); err != nil {
 			t.Fatalf("%q is accepted: %v", object, err)
 		}
 		if key, ok := plain.Key.(string); ok && key != r.Key.String() {

@@ -42,6 +42,8 @@ type Imported struct {
 	Skipped   uint64    `json:"skipped"`   // because of Prefix or SkipGuarded
 	Bad       []BadLine `json:"bad"`       // in the order of the file
 	MoreBad   int       `json:"more_bad"`  // lines that nodes have refused, and that are not listed
+	// Warnings say where the input may have been read differently than it was meant.
+	Warnings []string `json:"warnings,omitempty"`
 	// StoppedAt is the bad line behind which nothing was read; 0: there is none.
 	StoppedAt uint64 `json:"stopped_at,omitzero"`
 	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
@@ -71,7 +73,7 @@ func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, err
 	input := newInterruptible(ctx, in)
 	defer input.close()
 	var err error
-	if m.objects, err = open(input, &o.Mapping); err != nil {
+	if m.objects, err = open(input, &o.Mapping, m.warn); err != nil {
 		return &m.result, cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", ErrNotText, err))
 	}
 	if m.seen, err = newSeen(); err != nil {
@@ -131,6 +133,8 @@ func (m *importing) parse(object []byte) (_ backup.Record, err error) {
 	}
 	return parse(object, time.Now(), m.Zone)
 }
+
+func (m *importing) warn(text string) { m.result.Warnings = append(m.result.Warnings, text) }
 
 // noteBad lists the latest object as bad. The name is zero if it is not known.
 func (m *importing) noteBad(n backup.Name, why error) {

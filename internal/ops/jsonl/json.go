@@ -6,10 +6,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+)
+
+const (
+	// maxFields limits the fields of an object and the cells of a row, because each needs far more memory than its text.
+	maxFields = 100_000
+	// firstInexact is the first integer to which floating-point numbers round another one.
+	firstInexact = 1 << 53
 )
 
 // tokens reads valid JSON. Unlike json.Unmarshal it loses nothing: it refuses repeated names, and bytes that would be
@@ -91,6 +99,9 @@ func (t *tokens) object(what string, first json.Token, each func(name string, fi
 		if had[name] {
 			t.failf("the field %s occurs twice", quote(name))
 		}
+		if len(had) == maxFields {
+			t.failf("%s has more than %d fields", what, maxFields)
+		}
 		had[name] = true
 		each(name, t.next())
 	}
@@ -104,7 +115,10 @@ func (t *tokens) text(what string, token json.Token) string {
 		return s
 	}
 	n, ok := token.(json.Number)
-	digits := strings.TrimSuffix(string(n), ".0")
+	digits, isFloat := strings.CutSuffix(string(n), ".0")
+	if value, _ := n.Float64(); isFloat && math.Abs(value) >= firstInexact {
+		t.failf("%s is %s, which may have lost digits as a floating-point number; export it as text", what, quote(string(n)))
+	}
 	if !ok || strings.ContainsAny(digits, ".eE") {
 		t.failf("%s must be a string or an integer", what)
 	}
@@ -153,4 +167,13 @@ func (t *tokens) bytes(field string, token json.Token) []byte {
 		t.failf("%s is not base64 with padding: %w", field, err)
 	}
 	return b
+}
+
+// jsonOf returns strings, or maps of them, as JSON. Unlike json.Marshal it does not make <, > and & six times as long.
+func jsonOf(v any) string {
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // cannot fail for these types
+	return strings.TrimSuffix(b.String(), "\n")
 }

@@ -125,7 +125,7 @@ func (p *parser) readValueField(v *backup.Value, name string, token json.Token) 
 	case "value", "value_base64":
 		v.Type, v.Data = types.Value, p.content(name, token)
 	case "ttl":
-		v.Expires = p.now.Add(p.ttl(token)).UnixNano()
+		v.Expires = p.expiryAfter(token)
 	case "expires":
 		v.Expires = p.time(name, token)
 	case "timestamp":

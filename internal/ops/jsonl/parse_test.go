@@ -19,6 +19,9 @@ const stamp = `"timestamp":"2030-01-01T00:00:00Z"`
 var goodLines = [][2]string{
 	{`{"value": {"z": [1.50, {}],"a":null} ,"key":7.0}`, `{"key":"7","value":"{\"z\": [1.50, {}],\"a\":null}",` + stamp + `}`},
 	{`{"key":"a","fields":{"a":9.90,"b":true,"c":null,"d":[]},"expires":"infinity"}`, `{"key":"a","fields":{"a":"9.90","b":"true","d":"[]"},` + stamp + `}`},
+	{`{"key":"a","value":"b","ttl":-1}`, `{"key":"a","value":"b",` + stamp + `}`},
+	{`{"key":"a","value":"b","expires":"-1.0"}`, `{"key":"a","value":"b",` + stamp + `}`},
+	{`{"key":"a","value":"b","ttl":1576800000}`, `{"key":"a","value":"b","expires":"2079-12-20T00:00:00Z",` + stamp + `}`},
 	{`{"key":"a","value":"b"}`, `{"key":"a","value":"b",` + stamp + `}`},
 	{`{"value":"","key":17,"ttl":null,"members":null,"db":0}`, `{"key":"17","value":"",` + stamp + `}`},
 	{`{"key":"a","value":-9223372036854775808}`, `{"key":"a","value":"-9223372036854775808",` + stamp + `}`},
@@ -52,6 +55,10 @@ func TestGoodLines(t *testing.T) {
 
 // badLines has lines, and a part of their errors.
 var badLines = [][2]string{
+	{`{"key":"a","value":"b","ttl":1893546000}`, "use --expires"},
+	{`{"key":"a","value":"b","ttl":"1893546000000"}`, "use --expires"},
+	{`{"key":"a","value":"b","ttl":"2030-01-31"}`, "use --expires"},
+	{`{"key":9007199254740992.0,"value":"b"}`, "may have lost digits"},
 	{`{}`, "it has no key"},
 	{`{"key":"a","value":null}`, "it has no value"},
 	{`{"key":"a","siblings":[]}`, "it has no value"},

@@ -11,12 +11,15 @@ import (
 var (
 	// damaged matches what spreadsheets make of long numbers and of failed formulas.
 	damaged = regexp.MustCompile(`^(\d([.,]\d+)?E\+\d\d|#N/A|#NAME\?|#(REF|VALUE|NUM|DIV/0)!)$`)
+	// exponent matches long numbers as pandas, R, databases and Java print them. IDs in hexadecimal, such as 1e10, do not match.
+	exponent = regexp.MustCompile(`^-?\d(([.,]\d+)?[eE]\+|[.,]\d+[eE])\d{1,3}$`)
 	// dayNumber matches a date that a spreadsheet has saved as a number. In Unix seconds, it would have expired long ago.
 	dayNumber = regexp.MustCompile(`^(\d{5}|\d{8})(\.\d+)?$`)
 )
 
 // Mapping says how a plain record becomes a key. Without Key, the input has lines as an export writes them.
 type Mapping struct {
+	Format       Format
 	Key, Row     Template
 	Value        Template // if empty, the value is the record's JSON
 	TTL, Expires Template // if the result is empty, the key does not expire
@@ -25,7 +28,17 @@ type Mapping struct {
 
 // fields returns the fields that the templates use.
 func (m *Mapping) fields() []string {
-	return slices.Concat(m.Key.Fields(), m.Row.Fields(), m.Value.Fields(), m.TTL.Fields(), m.Expires.Fields())
+	return slices.Concat(m.Key.Fields(), m.Row.Fields(), m.Value.Fields(), m.expiryFields())
+}
+
+func (m *Mapping) expiryFields() []string { return slices.Concat(m.TTL.Fields(), m.Expires.Fields()) }
+
+// expiry fills the template for the TTL or the expiry. An item of DynamoDB that lacks the attribute does not expire.
+func (m *Mapping) expiry(t Template, r *record) string {
+	if m.Format == DynamoDB && slices.ContainsFunc(t.Fields(), func(name string) bool { return indexOf(r.names, name) < 0 }) {
+		return ""
+	}
+	return strings.TrimSpace(t.fill(r.field))
 }
 
 // record has the fields of a JSON object. Its methods keep their first error in tokens.
@@ -58,10 +71,10 @@ func (m *Mapping) line(object []byte) ([]byte, error) {
 	default:
 		fields["value"] = string(object)
 	}
-	if ttl := strings.TrimSpace(m.TTL.fill(r.field)); ttl != "" {
+	if ttl := m.expiry(m.TTL, r); ttl != "" {
 		fields["ttl"] = ttl
 	}
-	if expires := strings.TrimSpace(m.Expires.fill(r.field)); dayNumber.MatchString(expires) {
+	if expires := m.expiry(m.Expires, r); dayNumber.MatchString(expires) {
 		r.failf("expires is %s, which looks like a date that was saved as a number; format it as 2030-01-31", quote(expires))
 	} else if expires != "" {
 		fields["expires"] = expires
@@ -69,12 +82,15 @@ func (m *Mapping) line(object []byte) ([]byte, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	return json.Marshal(fields)
+	return []byte(jsonOf(fields)), nil
 }
 
 // field returns the text of a field, which is empty for null.
 func (r *record) field(name string) string {
 	i := indexOf(r.names, name)
+	if i < 0 && slices.Equal(r.names, []string{"Item"}) {
+		r.failf(`the field %s is missing; the record has only "Item", so try --format dynamodb`, quote(name))
+	}
 	if i < 0 {
 		r.failf("the field %s is missing; the record has %s", quote(name), quote(strings.Join(r.names, ", ")))
 		return ""
@@ -89,6 +105,8 @@ func (r *record) keyPart(name string) string {
 		r.failf("the field %s is empty, but the key needs it", quote(name))
 	case damaged.MatchString(text):
 		r.failf("the field %s is %s, so a spreadsheet has lost its content; format the column as text", quote(name), quote(text))
+	case exponent.MatchString(text):
+		r.failf("the field %s is %s, a number with an exponent, which may have lost digits; export it as text or as an integer", quote(name), quote(text))
 	default:
 		return trim(r.text("the field "+quote(name), r.firsts[indexOf(r.names, name)]))
 	}

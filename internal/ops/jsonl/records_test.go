@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// convert returns the lines for the records of a file, and the errors with their line numbers.
+// convert returns the lines for the records of a file, and the errors and warnings with their line numbers.
 func convert(file string, m Mapping) string {
-	objects, err := open(strings.NewReader(file), &m)
+	var all []byte
+	objects, err := open(strings.NewReader(file), &m, func(text string) { all = fmt.Appendf(all, "warning: %s\n", text) })
 	if err != nil {
 		return err.Error()
 	}
-	var all []byte
 	for {
 		object, err := objects.next()
 		if errors.Is(err, io.EOF) {
@@ -78,6 +78,19 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+func TestRoundedIDs(t *testing.T) {
+	for _, id := range []string{"1.2345678901234568e+18", "1.0e+20", "1e+05", "-1.5E+15", "1.2345678901234568e18", "1,2e+15"} {
+		if got := convert("id;a\n"+id+";x", Mapping{Key: "{id}"}); !strings.Contains(got, "may have lost digits") {
+			t.Errorf("%s: %s", id, got)
+		}
+	}
+	for _, id := range []string{"1e10", "12345e67", "9007199254740993"} {
+		if got := convert("id;a\n"+id+";x", Mapping{Key: "{id}"}); !strings.HasPrefix(got, `{"key":"`+id+`"`) {
+			t.Errorf("%s: %s", id, got)
+		}
+	}
+}
+
 func TestTimes(t *testing.T) {
 	for _, field := range []string{
 		`"ttl":90000`, `"ttl":90000.0`, `"ttl":"25:00:00"`, `"ttl":"1 day 01:00:00"`, `"ttl":"1 days 01:00:00.000000"`,
@@ -94,5 +107,11 @@ func TestTimes(t *testing.T) {
 func FuzzRecords(f *testing.F) {
 	f.Add("Title\nid;a\r\n1;\"x\"\n", "u/{id}")
 	f.Add(`{"id":1,"a":{"b":[]}}`, "{{{a}")
-	f.Fuzz(func(_ *testing.T, file, key string) { convert(file, Mapping{Key: Template(key)}) })
+	f.Add("id\ta\n\\N\tx\\t\\\\\n\\.\n", "{id}")
+	f.Add(`{"Item":{"id":{"N":"1"},"a":{"L":[{"SS":["x"]}]}}}`, "{id}")
+	f.Fuzz(func(_ *testing.T, file, key string) {
+		for _, format := range []Format{"", Postgres, MySQL, DynamoDB} {
+			convert(file, Mapping{Key: Template(key), Format: format})
+		}
+	})
 }

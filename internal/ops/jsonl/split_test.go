@@ -69,6 +69,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-16 big-endian":  {inUTF16("\ufeff"+lines, binary.BigEndian), "1:a 2:😀"},
 		"UTF-16 without BOM": {inUTF16(lines, binary.LittleEndian), "1:a 2:😀"},
 		"gzip":               {gzipped(a+"\n") + gzipped(b), "1:a 2:😀"},
+		"many escapes":       {`{"key":"a","value":"` + strings.Repeat(`\u0000`, 900) + `"}`, "1:a"},
 		"invalid JSON":       {"{'key':'a'}\n" + b, "1: 2:😀"},
 	} {
 		if got := summary(tt[0]); got != tt[1] {

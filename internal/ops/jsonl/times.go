@@ -3,7 +3,9 @@ package jsonl
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,17 +16,38 @@ import (
 // time is after 1973; in seconds it would be after the year 5000.
 const millisecondDigits = 12
 
+// minUnixTime is a day in 2001 in Unix seconds, and 31 years as a TTL. Such a TTL is probably a time, unless it has whole years.
+const (
+	minUnixTime = 1e9
+	yearSeconds = 365 * 24 * 60 * 60
+)
+
 var (
-	decimal = regexp.MustCompile(`^(\d+)(\.\d+)?$`)
+	// noExpiry matches the -1 with which other stores say that a key does not expire.
+	noExpiry = regexp.MustCompile(`^-1(\.0+)?$`)
+	decimal  = regexp.MustCompile(`^(\d+)(\.\d+)?$`)
 	// interval matches "7 days", "01:30:00" and "0 days 01:30:00.5", as PostgreSQL and pandas print them.
 	interval = regexp.MustCompile(`^(?:(\d{1,5}) days?,? ?)?(?:(\d{1,6}):(\d\d):(\d\d(?:\.\d+)?))?$`)
 	// dateTime matches a date, with an optional time, seconds and zone.
 	dateTime = regexp.MustCompile(`^(\d{4})[-/](\d\d)[-/](\d\d)(?:[T ](\d?\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|GMT|[+-][\d:]+)?)?$`)
 )
 
-// ttl returns a duration: with a unit as in the HTTP API, in seconds, or as an interval.
-func (p *parser) ttl(token json.Token) time.Duration {
+// expiryAfter returns the Unix nanoseconds at which a TTL is over, or 0 for never.
+func (p *parser) expiryAfter(token json.Token) int64 {
 	text := strings.TrimSpace(p.verbatim("ttl", token))
+	seconds, _ := strconv.ParseFloat(text, 64) // 0 for other text
+	isUnixTime := decimal.MatchString(text) && seconds >= minUnixTime && math.Mod(seconds, yearSeconds) != 0
+	switch {
+	case noExpiry.MatchString(text):
+		return 0
+	case isUnixTime || dateTime.MatchString(text):
+		p.failf("ttl is %s, which looks like a point in time; use --expires or the field expires, or give a duration its unit", quote(text))
+	}
+	return p.now.Add(p.ttl(text)).UnixNano()
+}
+
+// ttl returns a duration: with a unit as in the HTTP API, in seconds, or as an interval.
+func (p *parser) ttl(text string) time.Duration {
 	normal := text
 	if decimal.MatchString(text) {
 		normal += "s"
@@ -42,7 +65,7 @@ func (p *parser) ttl(token json.Token) time.Duration {
 // time returns the Unix nanoseconds of a date or a Unix time. It refuses 0, which could mean never or long ago.
 func (p *parser) time(field string, token json.Token) int64 {
 	text := strings.TrimSpace(p.verbatim(field, token))
-	if field == "expires" && text == "infinity" { // PostgreSQL's never
+	if field == "expires" && (text == "infinity" || noExpiry.MatchString(text)) { // PostgreSQL writes infinity
 		return 0
 	}
 	t := unixTime(text)

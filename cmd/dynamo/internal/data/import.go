@@ -47,10 +47,15 @@ With --key, the input has plain records: any JSON objects, or CSV with a header.
 In a template such as 'user/{id}', {id} stands for that field or column; write
 {{ and }} for braces. The value is the whole record as JSON, unless you give
 --value or --map. Cells of CSV are strings, and empty cells are null. Commas,
-semicolons, tabs or bars may separate them.
+semicolons, tabs or bars may separate them. Other records need --format:
+
+  postgres   the text of COPY with a header: tabs, backslashes and no quoting
+  mysql      the output of mysql -B, which is similar
+  dynamodb   an export in DynamoDB JSON; its items become plain JSON
 
 A date begins with the year, as in 2030-01-31T10:00:00Z or 2030-01-31 10:00+01.
-If it has no time zone, you must give --timezone.
+If it has no time zone, you must give --timezone. A ttl or expiry of -1 means
+that the key does not expire.
 
 Keys that are missing, deleted or expired are written. Other keys stay as they
 are, and the command counts those that differ from their lines. --replace gives
@@ -85,7 +90,8 @@ func newImport() *cobra.Command {
 		Example: `  dynamo import all.jsonl.gz --addr 10.0.0.1:7171
   dynamo import changed.jsonl --replace --dry-run
   dynamo import users.json --key 'user/{id}'
-  dynamo import orders.csv --key 'orders/{customer}' --row '{id}' --map`,
+  dynamo import orders.csv --key 'orders/{customer}' --row '{id}' --map
+  dynamo import items.json.gz --format dynamodb --key '{id}' --expires '{ttl}'`,
 		Args: cli.Arguments(0, 1),
 	}
 	m.Register(cmd, "print the result as JSON")
@@ -132,6 +138,9 @@ func (m *importation) run(cmd *cobra.Command, name string, in io.Reader) error {
 	p.End()
 	if errors.Is(err, jsonl.ErrNotText) {
 		return cli.Exitf(cli.ExitUsage, "%s %w", name, err)
+	}
+	for _, warning := range result.Warnings {
+		p.Say("warning: " + name + ": " + warning)
 	}
 	err = errors.Join(err, cli.PrintResult(cmd, m.JSON, result, m.text(result)))
 	switch {

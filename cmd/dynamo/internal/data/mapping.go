@@ -20,13 +20,14 @@ func (m *importation) registerMapping(cmd *cobra.Command) {
 	flags.BoolVar(&to.Map, "map", false, "store each record as a map of its fields")
 	flags.StringVar((*string)(&to.TTL), "ttl", "", "template for the time to live of a record, such as 7d or '{seconds}'")
 	flags.StringVar((*string)(&to.Expires), "expires", "", "template for the expiry of a record, such as '{until}'")
+	flags.StringVar((*string)(&to.Format), "format", "", "format of plain records: csv, postgres, mysql or dynamodb; by default JSON or CSV")
 	flags.StringVar(&m.zone, "timezone", "", "time zone of dates that have none, such as UTC, Europe/Berlin or +01:00")
 }
 
 // checkMapping returns an error for a wrong template, and for flags that do not fit together.
 func (m *importation) checkMapping(cmd *cobra.Command) error {
 	to := &m.options.Mapping
-	for _, name := range []string{"key", "row", "value", "map", "ttl", "expires"} {
+	for _, name := range []string{"key", "row", "value", "map", "ttl", "expires", "format"} {
 		flag := cmd.Flags().Lookup(name)
 		text := flag.Value.String()
 		switch err := jsonl.Template(text).Check(); {
@@ -47,7 +48,7 @@ func (m *importation) checkMapping(cmd *cobra.Command) error {
 	case to.TTL != "" && to.Expires != "":
 		return errors.New("--ttl and --expires both say when a key expires; use one of them")
 	}
-	return nil
+	return to.Format.Check()
 }
 
 // loadZone looks up --timezone.
