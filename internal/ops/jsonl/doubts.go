@@ -15,6 +15,7 @@ const (
 	doubtEscape = "a cell has a backslash or NULL, which is imported as text; " + useDumpFormat
 	doubtQuote  = "a quote is read as quoting of CSV, which changes cells and joins rows of a file without quoting; " + useDumpFormat
 	doubtEmpty  = `"" is imported as null, like an empty cell; to keep empty strings, export JSON, or use COPY's text with --format postgres`
+	doubtCR     = "the row ends with CR LF, but the header with LF; if the CR belongs to the last cell, put that cell in quotes"
 	doubtNull   = "NULL is imported as null; mysql -B prints the text 'NULL' in the same way, so export JSON if the table has that text"
 )
 
@@ -36,6 +37,7 @@ func newDoubts(d dialect, header []cell, warn func(string)) *doubts {
 		doubtEscape: mayBeDump,
 		doubtQuote:  mayBeDump || guessed && d.separator == '|', // sqlite3 and psql -A write bars, and no quoting
 		doubtEmpty:  guessed,
+		doubtCR:     guessed && d.lineEnd == "\n",
 		doubtNull:   d.format == MySQL,
 	}}
 }
@@ -53,6 +55,7 @@ func (d *doubts) check(line uint64, cells []cell, err error) {
 		when(c.quoted && d.mayBeText(c.text), doubtQuote)
 		when(d.open[doubtEscape] && dumped.MatchString(c.text), doubtEscape)
 		when(c.quoted && c.null, doubtEmpty)
+		when(c.beforeCRLF && !c.quoted, doubtCR)
 		when(c.null && c.text != "", doubtNull)
 	}
 }

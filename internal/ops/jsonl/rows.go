@@ -24,6 +24,7 @@ type dialect struct {
 type cell struct {
 	text         string
 	null, quoted bool
+	beforeCRLF   bool // it is the last one of a row that ends with CR LF
 }
 
 func textsOf(cells []cell) []string {
@@ -85,6 +86,7 @@ func (r *rows) readCells() (cells []cell, err error) {
 		if err != nil {
 			return nil, err
 		}
+		c.beforeCRLF = r.follows("\r\n")
 		cells = append(cells, c)
 		if !r.skip(string(r.separator)) {
 			r.skipLineEnd()

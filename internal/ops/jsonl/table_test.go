@@ -83,6 +83,7 @@ func TestDumps(t *testing.T) {
 		{"", "1\t12\"", "warning: line 2: " + doubtQuote},
 		{"", "1\t\"\"", "warning: line 2: " + doubtQuote + "\nwarning: line 2: " + doubtEmpty},
 		{"", "1\t\"C:\\dir\n\"\"x\"\"\"", `{"fields"`},
+		{"", "1\tx\r\n", "warning: line 2: " + doubtCR},
 		{CSV, "1\t\\N", `{"fields"`},
 	} {
 		if got := convert("id\ta\n"+tt.rows, Mapping{Format: tt.format, Key: "{id}", Map: true}); !strings.HasPrefix(got, tt.want) {
