@@ -18,6 +18,8 @@ type Advice struct {
 	AcceptLoss bool `json:"accept_loss,omitzero"` // guarded keys have lost too many disks, and this node would allow layout accept-loss
 	// RemoveDatacentres has the datacentres in which no node answers, and that it can remove by force.
 	RemoveDatacentres []string `json:"remove_datacentres,omitempty"`
+	// Drained has the leaving datacentres whose writes are all in this node's datacentre, and that one if it is drained itself.
+	Drained []string `json:"drained,omitempty"`
 }
 
 // AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
@@ -26,6 +28,7 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 	if !st.HasStarted() || self == nil || st.ExpelledBy != "" {
 		return a
 	}
+	a.Drained = DrainedDatacentres(st)
 	var dead []id.Node
 	var names []string
 	for i := range st.Members {
@@ -34,7 +37,7 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 		}
 	}
 	switch {
-	case len(dead) == 0:
+	case len(dead) == 0, a.IsDrained(st.Decisions.Home):
 	case canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead}):
 		a.Remove = names
 	case canDecide(st, dead) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead, Force: true}):
@@ -73,6 +76,14 @@ func canDecide(st *core.ClusterStatus, forced []id.Node) bool {
 	return p.Agreed()
 }
 
+// IsDrained reports whether a datacentre is drained, so that its nodes are expected to stop.
+func (a *Advice) IsDrained(datacentre string) bool { return slices.Contains(a.Drained, datacentre) }
+
+// covers reports whether there is advice for a whole datacentre, which replaces that for its dead members.
+func (a *Advice) covers(datacentre string) bool {
+	return a.IsDrained(datacentre) || slices.Contains(a.RemoveDatacentres, datacentre)
+}
+
 // ForDead says what to do about a dead member.
 func (a *Advice) ForDead(node string) string {
 	if a.Force || !slices.Contains(a.Remove, node) {
@@ -89,7 +100,11 @@ func (a *Advice) ByForce() (lines []string) {
 			strings.Join(a.Remove, " ")))
 	}
 	for _, name := range a.RemoveDatacentres {
-		lines = append(lines, fmt.Sprintf("no node in datacentre %s answers; %s", name, ForSilentDatacentre(name)))
+		advice := ForSilentDatacentre(name)
+		if a.IsDrained(name) {
+			advice = ForDrainedDatacentre(name)
+		}
+		lines = append(lines, fmt.Sprintf("no node in datacentre %s answers; %s", name, advice))
 	}
 	return lines
 }
@@ -98,4 +113,10 @@ func (a *Advice) ByForce() (lines []string) {
 func ForSilentDatacentre(name string) string {
 	return fmt.Sprintf("repair the link or start its nodes; only if %s is lost for good, and not just cut off, "+
 		"use 'dynamo remove --datacentre %[1]s --force', which loses the writes that only %[1]s has", name)
+}
+
+// ForDrainedDatacentre is ForSilentDatacentre after a drain. The datacentre may only be cut off, and have cancelled the drain since.
+func ForDrainedDatacentre(name string) string {
+	return fmt.Sprintf("%s is drained, so if you have stopped its nodes, finish with 'dynamo remove --datacentre %[1]s --force'; "+
+		"if they still run, or you have cancelled the drain, reconnect them instead", name)
 }

@@ -65,7 +65,8 @@ func (n *noteList) addCluster(st *Status) {
 	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
 		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel's log, and if it does not recover, restart the machine or replace the disk", m.ID)
-		n.urgentWhen(m.State != "left" && m.Status == "dead" && !m.DiskHangs, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
+		explained := m.DiskHangs || st.Advice.covers(m.Home())
+		n.urgentWhen(m.State != "left" && m.Status == "dead" && !explained, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
 		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
 		n.when(m.Unplaced, "%s gets no partitions, because its datacentre %q has no replicas; correct its --datacentre, or add the datacentre with 'dynamo layout set'",
 			m.ID, m.Datacentre)
@@ -147,7 +148,8 @@ func (n *noteList) addWork(st *Status) {
 	h, b, room := &st.Hints, &st.Background, &st.Room
 	n.when(st.UnownedPartitions > 0, "this node has unowned keys in %s", plural(st.UnownedPartitions, "partition"))
 	for _, m := range st.Members {
-		n.when(m.Breaker == "open" || m.Breaker == "half-open",
+		skipped := m.Breaker == "open" || m.Breaker == "half-open"
+		n.when(skipped && !st.Advice.covers(m.Home()),
 			"this node does not call %s after repeated failures: the circuit breaker is %s", m.ID, m.Breaker)
 	}
 	for _, p := range h.Pending {

@@ -143,6 +143,22 @@ func DrainOf(st *core.ClusterStatus) *Drain {
 	return &Drain{Datacentre: st.Decisions.Home, Drained: progress == "", Progress: progress}
 }
 
+// DrainedDatacentres returns Advice.Drained. A restart of a node in either datacentre ends what this node knows of a drain.
+func DrainedDatacentres(st *core.ClusterStatus) (names []string) {
+	if own := DrainOf(st); own != nil && own.Drained {
+		names = append(names, own.Datacentre)
+	}
+	for i := range st.Sites {
+		site := &st.Sites[i]
+		confirms := func(l core.Link) bool { return l.Source == site.Name && l.Drained == site.Decisions.Drain }
+		isLatest := st.SiteIn(site.Datacentre()) == site
+		if site.Decisions.Drain != 0 && isLatest && slices.ContainsFunc(st.Links, confirms) {
+			names = append(names, site.Datacentre())
+		}
+	}
+	return names
+}
+
 // String says how far the drain is, and what to do next.
 func (d *Drain) String() string {
 	if d.Drained {
@@ -173,8 +189,13 @@ func (n *noteList) addReplication(st *Status) {
 		*n = append(*n, Note{Text: d.String(), Urgent: d.Drained})
 	}
 	for _, r := range st.Replication {
-		n.when(r.Leaving && st.Drain == nil, "%s is leaving and refuses clients; 'dynamo status' at one of its nodes says whether it is drained", r.From)
-		n.urgentWhen(r.Duration() >= longLag, "%s may lack writes that %s acknowledged more than %.0f minutes ago: %s",
+		otherLeaves := r.Leaving && st.Drain == nil
+		answers := slices.ContainsFunc(st.Members, func(m Member) bool { return m.Home() == r.From && m.Status != "dead" })
+		drained := st.Advice.IsDrained(r.From) || st.Advice.IsDrained(r.To)
+		n.urgentWhen(otherLeaves && !answers && !drained, "%s is leaving, but this node cannot confirm that it is drained; "+
+			"when its nodes answer again, repeat 'dynamo leave --datacentre %[1]s --wait' at one of them", r.From)
+		n.when(otherLeaves && answers, "%s is leaving and refuses clients; 'dynamo status' at one of its nodes says whether it is drained", r.From)
+		n.urgentWhen(r.Duration() >= longLag && !drained, "%s may lack writes that %s acknowledged more than %.0f minutes ago: %s",
 			r.To, r.From, longLag.Minutes(), cmp.Or(r.Progress, "the next measurement has not begun"))
 	}
 }

@@ -17,8 +17,8 @@ const maxFallbacks = 16
 type Ask func(node id.Node, addr string) (*Replica, error)
 
 // Key asks all nodes that may store a key at once, and compares their answers. The status must have a layout.
-// It asks at most maxFallbacks and twice the number of owners. It also asks dead nodes, because the failure
-// detector may be wrong.
+// It asks at most maxFallbacks and twice the number of owners, and the owners in other datacentres. It also asks dead
+// nodes, because the failure detector may be wrong.
 func Key(st *core.ClusterStatus, key core.Key, ask Ask) *Report {
 	out := newReport(st, key)
 	var asked sync.WaitGroup
@@ -50,20 +50,25 @@ func newReport(st *core.ClusterStatus, key core.Key) *Report {
 	for _, l := range live {
 		out.Layouts = append(out.Layouts, Layout{Version: l.Name().Number, Name: l.Name().String(), Owners: l.Owners(p)})
 	}
-	out.add(st, "owner", st.Layouts.Reading().Owners(p))
-	out.add(st, "outgoing", live[0].Owners(p))
-	out.add(st, "incoming", newest.Owners(p))
-	out.add(st, "fallback", newest.AppendPreference(nil, p, newest.OwnerCount()+maxFallbacks))
+	out.add(st, Node{Role: "owner"}, st.Layouts.Reading().Owners(p))
+	out.add(st, Node{Role: "outgoing"}, live[0].Owners(p))
+	out.add(st, Node{Role: "incoming"}, newest.Owners(p))
+	out.add(st, Node{Role: "fallback"}, newest.AppendPreference(nil, p, newest.OwnerCount()+maxFallbacks))
+	for i := range st.Sites {
+		if site := &st.Sites[i]; site.Layouts.Reading() != nil {
+			out.add(st, Node{Role: "owner", Datacentre: site.Datacentre()}, site.Layouts.Reading().Owners(p))
+		}
+	}
 	return out
 }
 
-// add appends the nodes that are not in the answer yet.
-func (r *Report) add(st *core.ClusterStatus, role string, nodes []id.Node) {
+// add appends the nodes that are not in the answer yet, with the role and the datacentre of like.
+func (r *Report) add(st *core.ClusterStatus, like Node, nodes []id.Node) {
 	for _, n := range nodes {
 		if slices.ContainsFunc(r.Nodes, func(h Node) bool { return h.ID == string(n) }) {
 			continue
 		}
-		held := Node{ID: string(n), Role: role, Status: core.NoStatus.String()}
+		held := Node{ID: string(n), Role: like.Role, Datacentre: like.Datacentre, Status: core.NoStatus.String()}
 		for i := range st.Members {
 			if m := &st.Members[i]; m.ID == n {
 				held.Address, held.Status, held.Refilling = m.Addr, m.Status.String(), m.Fill.IsFilling()

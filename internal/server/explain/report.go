@@ -14,10 +14,10 @@ type Report struct {
 	// Layouts has the live layouts, the oldest first. There are two during a layout change.
 	Layouts []Layout `json:"layouts"`
 	Phase   string   `json:"phase"`
-	// Equal is true if all owners in the layout for reads have answered and store the same,
+	// Equal is true if all owners in the layout for reads, in every datacentre, have answered and store the same,
 	// apart from the data of values with a TTL. It should not stay false for longer than the anti-entropy interval.
 	Equal bool   `json:"equal"`
-	Nodes []Node `json:"nodes"` // in the order of the preference list
+	Nodes []Node `json:"nodes"` // in the order of the preference list, and then the owners in other datacentres
 }
 
 // Layout has the owners of the partition in one layout.
@@ -31,6 +31,8 @@ type Layout struct {
 type Node struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
+	// Datacentre is set for an owner of another datacentre's replicas, which have their own layout.
+	Datacentre string `json:"datacentre,omitempty"`
 	// Role is owner, fallback, or during a layout change incoming or outgoing.
 	Role   string `json:"role"`
 	Status string `json:"status"`          // in the opinion of the node that was asked

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"testing"
 
@@ -9,8 +10,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/server/explain"
 )
 
 // dividedStatus is the status of n1 in us. n2 is in eu, the first datacentre, and n3 in ap.
@@ -69,5 +72,25 @@ func TestHintsForDatacentres(t *testing.T) {
 	_, explained := explainIt(t, explainServer(b), "/v1/explain/k")
 	if h := explained.Nodes[0].Held.Hint; h == nil || len(h.Owners) != 2 || h.Owners[0].ID != "datacentre eu" || h.Owners[1].ID != "datacentre ap" {
 		t.Errorf("the hint is explained as %+v", h)
+	}
+}
+
+// The owners are not equal while those of another datacentre have not answered.
+func TestExplainAsksAllDatacentres(t *testing.T) {
+	st := dividedStatus(t)
+	for _, cutOff := range []id.Node{"", "n3"} {
+		report := explain.Key(&st, core.NewKey("k"), func(node id.Node, _ string) (*explain.Replica, error) {
+			if node == cutOff {
+				return nil, io.EOF
+			}
+			return new(explain.Replica), nil
+		})
+		var got []string
+		for _, n := range report.Nodes {
+			got = append(got, n.ID+" "+n.Role+" "+n.Datacentre)
+		}
+		if diff := cmp.Diff([]string{"n1 owner ", "n2 owner eu", "n3 owner ap"}, got); diff != "" || report.Equal != (cutOff == "") {
+			t.Errorf("without %q, equal is %v\n%s", cutOff, report.Equal, diff)
+		}
 	}
 }

@@ -151,8 +151,12 @@ func (l *layoutAnswer) notes() (notes []string) {
 // advice returns what to do about a node that is waited for. It is empty for a node that
 // answers, because that goes on by itself.
 func (l *layoutAnswer) advice(node string) string {
-	if n := l.node(node); n != nil && n.Status != "dead" {
+	switch n := l.node(node); {
+	case n == nil:
+	case n.Status != "dead":
 		return ""
+	case l.Advice.IsDrained(n.Datacentre):
+		return "; its datacentre is drained, and waits to be removed"
 	}
 	return "; " + l.Advice.ForDead(node)
 }

@@ -31,7 +31,8 @@ type explained struct {
 
 type explainedNode struct {
 	ID, Role, Status, Error string
-	Missing                 int // versions that it has not seen
+	Datacentre              string // empty for that of the node that was asked
+	Missing                 int    // versions that it has not seen
 	Refilling               bool
 	Held                    struct {
 		Layout, Phase string
@@ -45,6 +46,14 @@ type explainedNode struct {
 			Kept explainedSet
 		}
 	}
+}
+
+// role returns the node's role, and names its datacentre if that is another one.
+func (n *explainedNode) role() string {
+	if n.Datacentre == "" {
+		return n.Role
+	}
+	return n.Role + " in " + n.Datacentre
 }
 
 type explainedSet struct {
@@ -239,7 +248,8 @@ func (e *explained) notes() []string {
 			}
 			notes = append(notes, note)
 		}
-		if newest := e.Layouts[len(e.Layouts)-1].Name; n.Held.Layout != newest || n.Held.Phase != e.Phase {
+		otherLayout := n.Held.Layout != e.Layouts[len(e.Layouts)-1].Name || n.Held.Phase != e.Phase
+		if otherLayout && n.Datacentre == "" { // each datacentre has its own layout
 			notes = append(notes, fmt.Sprintf("%s uses layout %s, %s", n.ID, n.Held.Layout, n.Held.Phase))
 		}
 		if n.Held.Hint == nil {
@@ -260,14 +270,14 @@ func (e *explained) notes() []string {
 // if there is none.
 func (n *explainedNode) rows() [][]string {
 	if n.Error != "" {
-		return [][]string{{n.ID, n.Role, n.Status, "?", "-", "-"}}
+		return [][]string{{n.ID, n.role(), n.Status, "?", "-", "-"}}
 	}
 	rows := n.Held.Copy.rows(n, "")
 	if n.Held.Hint != nil {
 		rows = append(rows, n.Held.Hint.Kept.rows(n, " (hint)")...)
 	}
 	if len(rows) == 0 {
-		rows = [][]string{{n.ID, n.Role, n.Status, "nothing", "-", "-"}}
+		rows = [][]string{{n.ID, n.role(), n.Status, "nothing", "-", "-"}}
 	}
 	return rows
 }
@@ -275,13 +285,13 @@ func (n *explainedNode) rows() [][]string {
 // rows returns a line for each sibling of a set, or one line for a counter, set or map.
 func (s *explainedSet) rows(n *explainedNode, where string) [][]string {
 	if c := s.Content; c != nil {
-		return [][]string{{n.ID, n.Role, n.Status, c.text() + where, strconv.FormatInt(c.Bytes, 10), "-"}}
+		return [][]string{{n.ID, n.role(), n.Status, c.text() + where, strconv.FormatInt(c.Bytes, 10), "-"}}
 	}
 	var rows [][]string
 	for i := range s.Siblings {
 		v := &s.Siblings[i]
 		what, size := v.content()
-		rows = append(rows, []string{n.ID, n.Role, n.Status, what + where, size, v.dot()})
+		rows = append(rows, []string{n.ID, n.role(), n.Status, what + where, size, v.dot()})
 	}
 	return rows
 }
