@@ -48,4 +48,19 @@ func TestDrainDatacentre(t *testing.T) {
 	expect(us[2], "dynamo layout cancel", "us stays in the cluster")
 	us[0].awaitMetric("dynamo_serving", 1)
 	expect(us[0], "dynamo put k v", "exit 0")
+
+	expect(us[0], "dynamo leave --datacentre us --wait", "us is drained")
+	awaitStatus := func(filter string) {
+		untilRarely(t, filter, func() error {
+			_, err := eu[0].try(".", "dynamo status "+filter)
+			return err
+		})
+	}
+	awaitStatus(`--json | grep -F '"drained":["us"]'`)
+	for _, p := range us {
+		p.kill()
+	}
+	awaitStatus("| grep 'no node in datacentre us answers; us is drained'")
+	expect(eu[0], "dynamo remove --datacentre us", "us is drained, so if you have stopped its nodes")
+	expect(eu[0], "dynamo explain k", "owner in us")
 }

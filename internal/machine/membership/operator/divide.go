@@ -147,6 +147,9 @@ func (a *applier) removeDatacentre(name string) {
 	case lost == nil && !planned:
 		a.refuse("there is no datacentre %s with its own copies", name)
 		return
+	case !a.change.Force && a.isDrained(name):
+		a.refuse("%s", nodestatus.ForDrainedDatacentre(name))
+		return
 	case !a.change.Force && (lost != nil || len(a.state.Removed) > before):
 		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are lost for good", name)
 		return
@@ -186,6 +189,10 @@ func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core
 	return true
 }
 
+func (a *applier) isDrained(datacentre string) bool {
+	return slices.Contains(nodestatus.DrainedDatacentres(a.st), datacentre)
+}
+
 // referTo tells the operator how to get a decision of another site: from a node there that answers, if there is one.
 func (a *applier) referTo(site string) string {
 	for _, m := range a.st.Members {
@@ -194,7 +201,11 @@ func (a *applier) referTo(site string) string {
 		}
 	}
 	for i := range a.st.Sites {
-		if s := &a.st.Sites[i]; s.Name == site {
+		switch s := &a.st.Sites[i]; {
+		case s.Name != site:
+		case a.isDrained(s.Datacentre()):
+			return "none of them answers; " + nodestatus.ForDrainedDatacentre(s.Datacentre())
+		default:
 			return "none of them answers; " + nodestatus.ForSilentDatacentre(s.Datacentre())
 		}
 	}
