@@ -93,6 +93,8 @@ export interface Explanation {
   nodes: {
     id: string;
     role: string;
+    /** Set for an owner in another datacentre. */
+    datacentre?: string;
     status: string;
     error?: string;
     missing?: number;

@@ -1,7 +1,7 @@
 // Reads the names with a prefix: ordinary keys, the guarded keys of each database, and then collections.
 // Or it reads the rows of a collection.
 
-import { getJSON } from "./api.ts";
+import { getJSON, isRefusal, messageOf } from "./api.ts";
 import { maxNameBytes, sweep } from "./collection.ts";
 import { type Name, pathOf } from "./content.ts";
 import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
@@ -32,6 +32,8 @@ const pageTimeoutMs = 35_000;
 export class Listing {
   /** In the order in which they were found. */
   readonly keys: Listed[] = [];
+  /** Why guarded keys are missing; empty if none are. */
+  incomplete = "";
   /** The databases that are not read to their end; the cursor belongs to the first one. */
   private left: number[];
   private cursor = "";
@@ -54,10 +56,24 @@ export class Listing {
   /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
   async readMore(limit: number, stop: AbortSignal): Promise<void> {
     const [database = 0] = this.left;
-    if (database > 0 && !(await hasGuardedKeys(stop))) {
-      this.left = this.left.filter((source) => source === collections);
-      return;
+    if (database > 0 && !(await hasGuardedKeys(stop))) return this.skipGuarded();
+    try {
+      await this.readPage(database, limit, stop);
+    } catch (error) {
+      // During a network partition, collections can be listed although guarded keys cannot.
+      const unavailable = database > 0 && (isRefusal(error, "no_majority") || isRefusal(error, "timeout"));
+      if (!unavailable || this.scope !== "all") throw error;
+      this.incomplete = `This list lacks guarded keys: ${messageOf(error)}`;
+      this.skipGuarded();
     }
+  }
+
+  private skipGuarded(): void {
+    this.left = this.left.filter((source) => source === collections);
+    this.cursor = "";
+  }
+
+  private async readPage(database: number, limit: number, stop: AbortSignal): Promise<void> {
     const query = `limit=${limit}${this.cursor && `&cursor=${this.cursor}`}`;
     const route = { 0: "v1/keys?", [collections]: "v1/collections?" }[database] ?? `v1/guarded?db=${database}&`;
     const keys = `${route}prefix=${percentEncode(this.prefix)}&${query}`;

@@ -108,8 +108,9 @@ export class ListView {
     fill(byId("list-state", HTMLElement), this.describe());
     byId("list-progress", HTMLElement).hidden = !this.running;
     byId("list-progress", HTMLProgressElement).value = place?.share ?? 1;
-    fill(byId("list-problem", HTMLElement), this.problem);
-    byId("list-problem", HTMLElement).hidden = !this.problem;
+    const problem = this.problem || this.listing.incomplete;
+    fill(byId("list-problem", HTMLElement), problem);
+    byId("list-problem", HTMLElement).hidden = !problem;
     update(byId("keys", HTMLElement), shown, () => drawKeys(shown));
     byId("pages", HTMLElement).hidden = keys.length <= pageKeys;
     byId("order", HTMLElement).hidden = keys.length <= pageKeys || this.listing.scope === "rows";
@@ -124,6 +125,7 @@ export class ListView {
     const onlyCollections = this.listing.scope === "collections";
     if (!this.started && onlyCollections) return "A list asks all partitions of the cluster.";
     if (!this.started) return "A list reads all keys of the cluster, also those without the prefix.";
+    if (!place && this.listing.incomplete) return `${this.describeFound()} found`;
     if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
     if (!place) return `${this.describeFound()} in all`;
     const guarded = `the guarded keys in database ${place.database}`;
