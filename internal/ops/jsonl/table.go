@@ -113,7 +113,7 @@ func (t *table) next() ([]byte, error) {
 			return nil, err
 		}
 		texts := textsOf(cells)
-		isEmpty := !t.rows.format.isDump() && !slices.ContainsFunc(texts, func(text string) bool { return trim(text) != "" })
+		isEmpty := !slices.ContainsFunc(cells, t.isWritten)
 		isHeader := len(texts) > 1 && slices.EqualFunc(texts, t.columns, func(text, name string) bool { return trim(text) == name })
 		if isEmpty || isHeader { // joined files repeat the header
 			continue
@@ -124,6 +124,9 @@ func (t *table) next() ([]byte, error) {
 		return t.object(cells), nil
 	}
 }
+
+// isWritten reports whether a cell has more than spaces in the file. A null of a dump has.
+func (t *table) isWritten(c cell) bool { return trim(c.text) != "" || c.null && t.rows.format.isDump() }
 
 // object returns a row as JSON. It leaves out a first column without a name, which is the index of pandas or R.
 func (t *table) object(cells []cell) []byte {

@@ -67,6 +67,7 @@ func TestDumps(t *testing.T) {
 		rows, want string // want is the beginning of the result
 	}{
 		{Postgres, "1\t\\N\n\\.\n2\t", null + `{"fields":{"a":"",`},
+		{Postgres, " \n\t\n1\t\\N", null},
 		{Postgres, "1\tNULL", `{"fields":{"a":"NULL",`},
 		{Postgres, "\\N\t\\N", `line 2: the field "id" is empty`},
 		{Postgres, "1\tC:\\dir", `line 2: a backslash stands before "d"`},
