@@ -107,7 +107,7 @@ func TestDatacentresManual(t *testing.T) {
 	}
 	untilRarely(t, "a hint for us, whose nodes are dead", func() error {
 		status := eu[0].run(t.TempDir(), "dynamo status")
-		return unless(strings.Contains(status, " for datacentre us\n") && strings.Count(status, " is dead; ") == 3, "dynamo status prints %s", status)
+		return unless(strings.Contains(status, " for datacentre us\n") && strings.Contains(status, "no node in datacentre us answers"), "dynamo status prints %s", status)
 	})
 	manual.run("Remove a datacentre", 1, eu[0])
 	if out := eu[0].run(t.TempDir(), "dynamo layout"); strings.Contains(out, "us ") || !strings.Contains(out, "ap ") {
