@@ -42,7 +42,7 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 	d.cluster = procs.NewCluster(cmp.Or(d.program, os.Getenv("DYNAMO")), dir, 3, "--engine", d.engine)
 	d.dir = dir
 	for i, n := range d.cluster {
-		for _, flag := range d.flags {
+		for _, flag := range slices.Concat(d.flags, d.access.nodeFlags()) {
 			n.Args = append(n.Args, strings.ReplaceAll(flag, "{n}", strconv.Itoa(i+1)))
 		}
 		if n.Spawn = d.limitMemory; d.datacentres != nil {
@@ -50,6 +50,7 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 		}
 	}
 	config := client.DefaultConfig()
+	config.TLS, config.User, config.Secret = d.access.tls, d.access.user, d.access.secret
 	if d.relays == nil {
 		err = d.cluster.Start(context.Background(), procs.AnyPort)
 	} else {
@@ -112,7 +113,7 @@ func (d *dynamo) startWithRelays(config *client.Config) error {
 }
 
 func (d *dynamo) commands(connections int) redisCommands {
-	return redisCommands{client: newRedisClient(d.cluster.Addrs(), 0, connections)}
+	return redisCommands{client: d.newRedisClient(d.cluster.Addrs(), 0, connections)}
 }
 
 func (d *dynamo) caller(int) caller { return d }

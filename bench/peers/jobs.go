@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -16,10 +15,12 @@ import (
 
 // The stores of -jobs.
 const (
-	thisTree  = "dynamo"
-	release04 = "dynamo-0.4"
-	release03 = "dynamo-0.3" // it only runs goPut
-	jobsPeer  = "redis-waitaof"
+	thisTree = "dynamo"
+	release  = "dynamo-0.5"
+	jobsPeer = "redis-waitaof"
+
+	releaseCommit = "46d10a72"
+	tlsSuffix     = "+tls" // follows the name of a store that runs with TLS and a user
 )
 
 // The parts of -jobs.
@@ -33,16 +34,14 @@ const (
 	// goPut is a row beside the jobs: durable puts of the Go client, with goPutBytes random bytes.
 	goPut      = "go-put"
 	goPutBytes = 100
-
-	// The goals for the rates, as ratios to that of Redis.
-	meanGoal, leastGoal, counterGoal = 0.8, 0.6, 1.0
 )
 
 // jobFlags are the flags that only -jobs has.
 type jobFlags struct {
-	parts, nodeFlags     string
-	program04, program03 string
-	besideRate           float64
+	parts, nodeFlags string
+	releaseProgram   string
+	withTLS          bool
+	besideRate       float64
 }
 
 // jobStore is a store that accepts the commands of Redis.
@@ -64,15 +63,12 @@ func jobNames() []string {
 // measureJobs measures the parts of -jobs, and prints the tables of each when it has ended.
 func (c *command) measureJobs() error {
 	parts, errParts := choose("parts", c.parts, partRates, partCosts, partRefill)
-	names, errStores := choose("stores", c.stores, release03, release04, thisTree, jobsPeer)
+	names, errStores := choose("stores", c.stores, release, thisTree, jobsPeer)
 	ops, errOps := choose("op", c.ops, jobNames()...)
-	if err := errors.Join(refuseFlags("-jobs", "callers", "size"), errParts, errStores, errOps, c.applyJobDefaults()); err != nil {
+	if err := errors.Join(refuseFlags("-jobs", "size"), errParts, errStores, errOps, c.applyJobDefaults()); err != nil {
 		return err
 	}
 	c.load.ops = ops
-	if !slices.Contains(ops, goPut) || !slices.Contains(parts, partRates) {
-		names = slices.DeleteFunc(names, func(name string) bool { return name == release03 })
-	}
 	programs, err := c.findPrograms(names)
 	if err != nil {
 		return err
@@ -103,7 +99,7 @@ func choose(flag, list string, allowed ...string) ([]string, error) {
 }
 
 // applyJobDefaults sets the flags that are not given to the defaults of -jobs.
-func (c *command) applyJobDefaults() error {
+func (c *command) applyJobDefaults() (err error) {
 	if !isGiven("rounds") {
 		c.rounds = 2
 	}
@@ -122,7 +118,11 @@ func (c *command) applyJobDefaults() error {
 	if c.manyKeys < 1 || c.besideRate < 0 {
 		return errors.New("with -jobs, -many-keys must be greater than 0, and -beside-rate must not be negative")
 	}
-	return nil
+	c.callers = []int{manyCallers}
+	if isGiven("callers") {
+		c.callers, err = numbers("callers", c.counts)
+	}
+	return err
 }
 
 // findPrograms returns the program of each store of this project in names. It builds the releases that no flag names.
@@ -132,10 +132,8 @@ func (c *command) findPrograms(names []string) (programs map[string]string, err 
 		switch name {
 		case thisTree:
 			programs[name], err = os.Getenv("DYNAMO"), new(dynamo).installed()
-		case release04:
-			programs[name], err = findRelease(c.program04, "0e6f7380")
-		case release03:
-			programs[name], err = findRelease(c.program03, "b90881a7")
+		case release:
+			programs[name], err = findRelease(c.releaseProgram, releaseCommit)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("find the program of %s: %w", name, err)
@@ -161,52 +159,82 @@ func (c *command) newNodes(program string) *dynamo {
 	return &dynamo{program: program, engine: "pebble", flags: strings.Fields(c.nodeFlags)}
 }
 
-// measureRates starts the stores in turns, and runs the jobs on each.
+// setup says how the clients of the jobs are connected.
+type setup struct {
+	callers int
+	access  access
+}
+
+// measureRates starts the stores in turns, and runs the jobs on each, in each setup.
 func (c *command) measureRates(names []string, programs map[string]string, record func(round int, f figures)) error {
+	var setups []setup
+	for _, n := range c.callers {
+		setups = append(setups, setup{callers: n})
+	}
+	if c.withTLS {
+		dir, err := os.MkdirTemp(c.dir, "peer-bench-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		a, err := newAccess(dir)
+		if err != nil {
+			return err
+		}
+		setups = append(setups, setup{c.callers[0], a})
+	}
 	for round := range c.rounds {
-		for _, name := range names {
-			l, s := c.load, jobStore(c.newNodes(programs[name]))
-			switch name {
-			case jobsPeer:
-				s = stores()[name].(jobStore)
-				l.ops = slices.DeleteFunc(slices.Clone(l.ops), func(op string) bool { return op == goPut })
-			case release03:
-				l.ops = []string{goPut}
-			}
-			if err := s.installed(); err != nil {
-				fmt.Fprintf(os.Stderr, "%s is left out: %v\n", name, err)
-				continue
-			}
-			fmt.Fprintf(os.Stderr, "round %d of %d: starting %s\n", round+1, c.rounds, name)
-			each := func(f figures) {
-				f.Store = name
-				record(round, f)
-			}
-			err := l.withServers(name, s, 1, func() error {
-				if err := l.measureGoPut(s, each); err != nil {
-					return err
+		for _, with := range setups {
+			for _, name := range names {
+				fmt.Fprintf(os.Stderr, "round %d of %d: starting %s\n", round+1, c.rounds, name)
+				if err := c.measureSetup(name, programs[name], with, func(f figures) { record(round, f) }); err != nil {
+					return fmt.Errorf("%s: %w", name, err)
 				}
-				return l.runJobs(s, "", each)
-			})
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
 	}
 	return nil
 }
 
+// measureSetup runs the jobs on new servers of a store.
+func (c *command) measureSetup(name, program string, with setup, record func(figures)) error {
+	nodes := c.newNodes(program)
+	nodes.access = with.access
+	l, s := c.load, jobStore(nodes)
+	if name == jobsPeer {
+		s = &redisStore{processes: processes{access: with.access}, synced: true, onDisks: true}
+		l.ops = slices.DeleteFunc(slices.Clone(l.ops), func(op string) bool { return op == goPut })
+	}
+	if err := s.installed(); err != nil {
+		fmt.Fprintf(os.Stderr, "%s is left out: %v\n", name, err)
+		return nil
+	}
+	if with.access.tls != nil {
+		name += tlsSuffix
+	}
+	each := func(f figures) {
+		f.Store = name
+		record(f)
+	}
+	return l.withServers(name, s, 1, func() error {
+		if err := l.measureGoPut(s, with.callers, each); err != nil {
+			return err
+		}
+		return l.runJobs(s, with.callers, "", each)
+	})
+}
+
 // measureGoPut measures goPut, if it is one of the operations.
-func (l load) measureGoPut(s store, each func(figures)) error {
+func (l load) measureGoPut(s store, n int, each func(figures)) error {
 	if !slices.Contains(l.ops, goPut) {
 		return nil
 	}
 	l.size, l.keys = goPutBytes, min(l.keys, defaultKeys)
-	callers := callersOf(s, manyCallers)
+	callers := callersOf(s, max(n, manyCallers))
 	if err := errors.Join(l.fill(callers), settle(s)); err != nil {
 		return err
 	}
-	f, err := l.measurePhase(s, callers, manyCallers, "put")
+	f, err := l.measurePhase(s, callers, n, "put")
 	if f.Op = goPut; err == nil {
 		each(f)
 	}
@@ -215,7 +243,7 @@ func (l load) measureGoPut(s store, each func(figures)) error {
 
 // runJobs runs the jobs that are among the operations. It writes the keys of each job before, unless an earlier job has the
 // same ones. If the store has sessions already, stored is the prefix of their keys.
-func (l load) runJobs(s jobStore, stored string, each func(figures)) error {
+func (l load) runJobs(s jobStore, callers int, stored string, each func(figures)) error {
 	written := map[string]bool{stored: true}
 	for _, job := range bench.Jobs() {
 		if !slices.Contains(l.ops, job.Name) {
@@ -230,7 +258,7 @@ func (l load) runJobs(s jobStore, stored string, each func(figures)) error {
 			}
 			written[job.Prefix] = true
 		}
-		f, err := l.measureJob(s, job)
+		f, err := l.measureJob(s, job, callers)
 		if err != nil {
 			return err
 		}
@@ -266,84 +294,14 @@ func (l load) fillJob(s jobStore, job bench.Job) error {
 }
 
 // measureJob runs a job on keys that exist.
-func (l load) measureJob(s jobStore, job bench.Job) (figures, error) {
-	db := s.commands(manyCallers)
+func (l load) measureJob(s jobStore, job bench.Job, callers int) (figures, error) {
+	db := s.commands(callers)
 	defer db.close()
 	if job.Op == bench.OpDelete {
 		l.warm = min(l.warm, time.Duration(l.keys)*time.Microsecond) // so that most keys are left for the measured run
 	}
 	fmt.Fprintf(os.Stderr, "running %s for %v\n", job.Name, l.warm+l.phase)
-	f, err := l.timed(s, l.jobLoad(db, job, manyCallers))
-	f.Op, f.Size, f.Callers = job.Name, job.ValueBytes, manyCallers
+	f, err := l.timed(s, l.jobLoad(db, job, callers))
+	f.Op, f.Size, f.Callers = job.Name, job.ValueBytes, callers
 	return f, err
-}
-
-// ofJob returns the median of a figure of a job or of goPut, or 0 if the store has not run it.
-func (r rounds) ofJob(store, name string, figure func(figures) float64) float64 {
-	for p := range r {
-		if p.store == store && p.op == name {
-			return r.median(p, figure)
-		}
-	}
-	return 0
-}
-
-// compareJobs returns the table of the jobs in Markdown.
-func (r rounds) compareJobs() string {
-	var out strings.Builder
-	out.WriteString("| job | a second | 0.4 | Redis | server CPU µs | 0.4 | Redis | rate against 0.4 | against Redis | goal against Redis |\n")
-	out.WriteString("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
-	var against04, againstRedis []float64 // of the jobs that have a goal
-	for _, name := range jobNames() {
-		var cells []string
-		for _, figure := range []func(figures) float64{rate, serverTime} {
-			for _, store := range []string{thisTree, release04, jobsPeer} {
-				cells = append(cells, cell("%.0f", r.ofJob(store, name, figure)))
-			}
-		}
-		if strings.Join(cells, "") == "" {
-			continue
-		}
-		ours := r.ofJob(thisTree, name, rate)
-		to04, toRedis, goal := ours/r.ofJob(release04, name, rate), ours/r.ofJob(jobsPeer, name, rate), jobGoal(name)
-		if goal > 0 {
-			against04, againstRedis = append(against04, to04), append(againstRedis, toRedis)
-		}
-		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s |\n", name, strings.Join(cells, " | "), cell("%.2f ×", to04), cell("%.2f ×", toRedis), cell("≥ %.1f", goal))
-	}
-	if len(against04) > 1 {
-		fmt.Fprintf(&out, "| geometric mean of the %d jobs with a goal | | | | | | | %s | %s | ≥ %.1f |\n",
-			len(against04), cell("%.2f ×", geometricMean(against04)), cell("%.2f ×", geometricMean(againstRedis)), meanGoal)
-	}
-	if ours, old := r.ofJob(thisTree, goPut, rate), r.ofJob(release03, goPut, rate); ours > 0 && old > 0 {
-		fmt.Fprintf(&out, "\n%s against 0.3, which has %.0f a second: %.2f ×; the goal is ≥ 1.0\n", goPut, old, ours/old)
-	}
-	return out.String()
-}
-
-// jobGoal returns the goal of a job, or 0 if it has none.
-func jobGoal(name string) float64 {
-	switch name {
-	case goPut, "set", "get":
-		return 0
-	case "counter":
-		return counterGoal
-	}
-	return leastGoal
-}
-
-// cell formats a number. It returns nothing for a missing figure, and for a ratio with one.
-func cell(format string, n float64) string {
-	if n == 0 || math.IsNaN(n) || math.IsInf(n, 0) {
-		return ""
-	}
-	return fmt.Sprintf(format, n)
-}
-
-func geometricMean(numbers []float64) float64 {
-	product := 1.0
-	for _, n := range numbers {
-		product *= n
-	}
-	return math.Pow(product, 1/float64(len(numbers)))
 }

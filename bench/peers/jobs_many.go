@@ -37,7 +37,7 @@ func (c *command) measureManySessions(parts []string, programs map[string]string
 	}
 	for round := 0; round < count && err == nil; round++ {
 		var columns []*readings
-		for _, name := range []string{release04, thisTree} {
+		for _, name := range []string{release, thisTree} {
 			if programs[name] == "" || err != nil {
 				continue
 			}
@@ -54,19 +54,19 @@ func (c *command) measureManySessions(parts []string, programs map[string]string
 // steps returns the steps of some parts. The jobs that depend on warm caches run before the third node restarts, and login runs
 // after the disk space is measured.
 func (m *manySessions) steps(parts []string) []func() error {
-	cost := func(name, goal string) func() error {
+	cost := func(name string) func() error {
 		return func() error {
 			if !slices.Contains(parts, partCosts) || !slices.Contains(m.ops, name) {
 				return nil
 			}
 			l := m.load
 			l.ops = []string{name}
-			return l.runJobs(m.dynamo, bench.SessionPrefix, func(f figures) { m.results.add(name, goal, f.Servers, "%s", describeRate(f)) })
+			return l.runJobs(m.dynamo, manyCallers, bench.SessionPrefix, func(f figures) { m.results.add(name, "cost at most 1.1 ×", f.Servers, "%s", describeRate(f)) })
 		}
 	}
 	steps := []func() error{
 		func() error { return m.fillJob(m.dynamo, m.save) },
-		cost("get", "cost at most 0.5 ×"), cost("visit", "cost at most 0.5 ×"), m.copyDirectory, m.addDiskSpace, cost("login", ""),
+		cost("get"), cost("visit"), m.copyDirectory, m.addDiskSpace, cost("login"),
 	}
 	if slices.Contains(parts, partRefill) {
 		steps = append(steps, m.refillAfterBurst, m.refillIdle, m.refillBesideLoad)
@@ -92,7 +92,7 @@ func (m *manySessions) addRefill(row, goal string, took time.Duration, remark st
 }
 
 func (m *manySessions) refillAfterBurst() error {
-	burst, err := m.measureJob(m.dynamo, m.save)
+	burst, err := m.measureJob(m.dynamo, m.save, manyCallers)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (m *manySessions) refillIdle() (err error) {
 
 // refillBesideLoad sends saves to the two nodes that keep running, from before the third one stops until it is refilled.
 func (m *manySessions) refillBesideLoad() error {
-	db := redisCommands{client: newRedisClient(m.cluster[:2].Addrs(), 0, manyCallers)}
+	db := redisCommands{client: m.newRedisClient(m.cluster[:2].Addrs(), 0, manyCallers)}
 	defer db.close()
 	ctx, stop := m.stepContext()
 	defer stop()

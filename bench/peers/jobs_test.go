@@ -5,16 +5,20 @@ import (
 	"testing"
 )
 
-func TestJobsTableAveragesOnlyJobsWithAGoal(t *testing.T) {
+func TestJobsTableAveragesTheJobsThatWriteInEachSetup(t *testing.T) {
 	all := rounds{}
 	for op, ours := range map[string]float64{"set": 900, "login": 200, "counter": 800} {
-		all.add(figures{Store: thisTree, Op: op, Rate: ours, Servers: 50}, 100)
-		all.add(figures{Store: jobsPeer, Op: op, Rate: 1000, Servers: 10}, 100)
+		all.add(figures{Store: thisTree, Op: op, Callers: 64, Rate: ours, Servers: 50}, 100)
+		all.add(figures{Store: jobsPeer, Op: op, Callers: 64, Rate: 1000, Servers: 10}, 100)
 	}
-	want := `| set | 900 |  | 1000 | 50 |  | 10 |  | 0.90 × |  |
-| login | 200 |  | 1000 | 50 |  | 10 |  | 0.20 × | ≥ 0.6 |
-| counter | 800 |  | 1000 | 50 |  | 10 |  | 0.80 × | ≥ 1.0 |
-| geometric mean of the 2 jobs with a goal | | | | | | |  | 0.40 × | ≥ 0.8 |
+	all.add(figures{Store: thisTree + tlsSuffix, Op: "login", Callers: 64, Rate: 100, Servers: 70}, 100)
+	all.add(figures{Store: release, Op: "login", Callers: 1000, Rate: 300, Servers: 40}, 100)
+	want := `| 64 | set | 900 |  | 1000 | 50 |  | 10 |  | 0.90 × |  |
+| 64 | login | 200 |  | 1000 | 50 |  | 10 |  | 0.20 × | ≥ 1.00 |
+| 64 | counter | 800 |  | 1000 | 50 |  | 10 |  | 0.80 × | ≥ 0.55 |
+| 64 | geometric mean of 2 jobs that write | 400 |  | 1000 | 50 |  | 10 |  | 0.40 × | ≥ 0.80 |
+| 64+tls | login | 100 |  |  | 70 |  |  |  |  | ≥ 1.00 |
+| 1000 | login |  | 300 |  |  | 40 |  |  |  |  |
 `
 	if got := all.compareJobs(); !strings.HasSuffix(got, want) {
 		t.Errorf("the table is\n%s\nwant the rows\n%s", got, want)

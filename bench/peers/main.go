@@ -78,11 +78,11 @@ func main() {
 	flag.BoolVar(&c.disk, "disk", false, "only measure small writes with fdatasync")
 	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server fails (default stores: "+conditionalStores+")")
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
-	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside earlier releases and Redis; README.md has its stores and defaults")
+	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside release 0.5 and Redis; README.md has its stores and defaults")
 	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: all)")
 	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
-	flag.StringVar(&c.program04, "program-0.4", "", "with -jobs: the program of release 0.4 (default: build it from the history)")
-	flag.StringVar(&c.program03, "program-0.3", "", "with -jobs: the program of release 0.3 (default: build it from the history)")
+	flag.StringVar(&c.releaseProgram, "program-0.5", "", "with -jobs: the program of release 0.5 (default: build it from the history)")
+	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
 	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
@@ -136,7 +136,7 @@ func (c *command) run() error {
 	if c.jobs {
 		return c.measureJobs()
 	}
-	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.4", "program-0.3", "beside-rate"); err != nil {
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "tls", "beside-rate"); err != nil {
 		return err
 	}
 	if c.conditional || c.onlyRenewals {

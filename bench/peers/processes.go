@@ -23,6 +23,7 @@ const stopTimeout = 3 * time.Second
 // processes are the servers of a store, and the part of the interface store that all stores share.
 // The kernel kills the servers when this program ends.
 type processes struct {
+	access  access
 	servers []*procs.Process
 	starts  []func() (*procs.Process, error) // each starts a process for the server with the same index
 	clients []func()                         // each closes a client of the servers

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -74,20 +75,25 @@ func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int,
 
 // redisClient returns a client for a database of a server, which stop closes.
 func (p *processes) redisClient(addr string, database, callers int) *redis.Client {
-	c := newRedisClient([]string{addr}, database, callers)
+	c := p.newRedisClient([]string{addr}, database, callers)
 	p.closeLater(c)
 	return c
 }
 
 // newRedisClient returns a client that spreads its connections over some servers. It repeats no command, so that each failure
 // is counted.
-func newRedisClient(addrs []string, database, connections int) *redis.Client {
+func (p *processes) newRedisClient(addrs []string, database, connections int) *redis.Client {
 	var dialed atomic.Uint64
+	dial := new(net.Dialer).DialContext
+	if p.access.tls != nil {
+		dial = (&tls.Dialer{Config: p.access.tls}).DialContext
+	}
 	return redis.NewClient(&redis.Options{
 		Addr: addrs[0], DB: database, PoolSize: connections, MaxRetries: -1, DisableIdentity: true, ReadTimeout: 5 * time.Second,
+		Username: p.access.user, Password: p.access.secret,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, addrs[dialed.Add(1)%uint64(len(addrs))])
+			return dial(ctx, network, addrs[dialed.Add(1)%uint64(len(addrs))])
 		},
 	})
 }
@@ -149,7 +155,7 @@ func (s *redisStore) start(dir string, callers int) error {
 	host, primary, _ := strings.Cut(addrs[0], ":")
 	err = eachServer(dir, func(i int, own string) error {
 		_, port, _ := strings.Cut(addrs[i], ":")
-		args := []string{"--bind", host, "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}
+		args := append(s.access.redisFlags(port), "--bind", host, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0")
 		args = append(args, "--maxclients", strconv.Itoa(2*idleConnections))
 		if s.synced {
 			args = append(args, "--appendonly", "yes", "--appendfsync", "always")
@@ -183,7 +189,7 @@ func (s *redisStore) do(ctx context.Context, op, key string, value []byte) (int,
 }
 
 func (s *redisStore) commands(connections int) redisCommands {
-	return redisCommands{newRedisClient([]string{s.firstAddr()}, 0, connections), s.wait()}
+	return redisCommands{s.newRedisClient([]string{s.firstAddr()}, 0, connections), s.wait()}
 }
 
 // wait returns the command that waits until a write has two copies.

@@ -59,7 +59,7 @@ func (l load) measureMoves(r *readings, fill func(store) error) error {
 func (m *moves) jobs() error {
 	l := m.load
 	l.ops = jobNames()
-	return l.runJobs(m.dynamo, bench.DefaultPrefix, func(f figures) { m.results.add("job "+f.Op, "", f.Servers, "%s", describeRate(f)) })
+	return l.runJobs(m.dynamo, manyCallers, bench.DefaultPrefix, func(f figures) { m.results.add("job "+f.Op, "", f.Servers, "%s", describeRate(f)) })
 }
 
 // withCluster is withNodes for nodes with these flags.

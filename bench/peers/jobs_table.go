@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// The goals for the rates with manyCallers, as ratios to that of Redis.
+const meanGoal, writeGoal, saveGoal, getGoal = 0.8, 0.55, 1.0, 0.6
+
+// compareJobs returns the table of the jobs in Markdown.
+func (r rounds) compareJobs() string {
+	var counts []int
+	for p := range r {
+		counts = append(counts, p.callers)
+	}
+	slices.Sort(counts)
+	var out strings.Builder
+	out.WriteString("| callers | job | a second | 0.5 | Redis | server CPU µs | 0.5 | Redis | rate against 0.5 | against Redis | goal against Redis |\n")
+	out.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	for _, callers := range slices.Compact(counts) {
+		r.writeJobs(&out, callers, "")
+		r.writeJobs(&out, callers, tlsSuffix)
+	}
+	return out.String()
+}
+
+// jobRow has the figures of this tree, of the release and of Redis. A missing figure is 0.
+type jobRow struct{ rates, times [3]float64 }
+
+// writeJobs writes the rows of one setup, and the geometric mean of its jobs that write.
+func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
+	write := func(name string, row jobRow, goal float64) {
+		if callers != manyCallers {
+			goal = 0
+		}
+		cells := []string{fmt.Sprintf("%d%s", callers, suffix), name}
+		for _, n := range slices.Concat(row.rates[:], row.times[:]) {
+			cells = append(cells, cell("%.0f", n))
+		}
+		cells = append(cells, cell("%.2f ×", row.rates[0]/row.rates[1]), cell("%.2f ×", row.rates[0]/row.rates[2]), cell("≥ %.2f", goal))
+		fmt.Fprintf(out, "| %s |\n", strings.Join(cells, " | "))
+	}
+	var writing []jobRow
+	for _, name := range jobNames() {
+		row := r.jobRow(name, callers, suffix)
+		if row == (jobRow{}) {
+			continue
+		}
+		goal, inMean := jobGoal(name)
+		write(name, row, goal)
+		if inMean {
+			writing = append(writing, row)
+		}
+	}
+	if len(writing) > 1 {
+		write(fmt.Sprintf("geometric mean of %d jobs that write", len(writing)), geometricMean(writing), meanGoal)
+	}
+}
+
+// jobRow returns the medians of a job or of goPut.
+func (r rounds) jobRow(name string, callers int, suffix string) (row jobRow) {
+	stores := []string{thisTree + suffix, release + suffix, jobsPeer + suffix}
+	for p := range r {
+		if i := slices.Index(stores, p.store); i >= 0 && p.op == name && p.callers == callers {
+			row.rates[i], row.times[i] = r.median(p, rate), r.median(p, serverTime)
+		}
+	}
+	return row
+}
+
+// jobGoal returns the goal of a job, or 0 if it has none, and whether the job counts in the mean.
+func jobGoal(name string) (goal float64, inMean bool) {
+	switch name {
+	case goPut, "set":
+		return 0, false
+	case "get":
+		return getGoal, false
+	case "login", "save":
+		return saveGoal, true
+	}
+	return writeGoal, true
+}
+
+// cell formats a number. It returns nothing for a missing figure, and for a ratio with one.
+func cell(format string, n float64) string {
+	if n == 0 || math.IsNaN(n) || math.IsInf(n, 0) {
+		return ""
+	}
+	return fmt.Sprintf(format, n)
+}
+
+func geometricMean(rows []jobRow) jobRow {
+	mean, exponent := jobRow{[3]float64{1, 1, 1}, [3]float64{1, 1, 1}}, 1/float64(len(rows))
+	for _, row := range rows {
+		for i := range row.rates {
+			mean.rates[i] *= math.Pow(row.rates[i], exponent)
+			mean.times[i] *= math.Pow(row.times[i], exponent)
+		}
+	}
+	return mean
+}
