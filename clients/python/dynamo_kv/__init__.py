@@ -12,8 +12,11 @@ from ._errors import (
     UnavailableError,
     WrongTypeError,
 )
-from ._sync.client import Client, Collection, Store
-from ._sync.guarded import Guarded, Lock
+from ._sync.client import Client
+from ._sync.collection import Collection
+from ._sync.guarded import Guarded
+from ._sync.lock import Lock
+from ._sync.store import Store
 from ._sync.typed import Counter, Expiry, Map, Set
 from ._types import (
     Checkpoint,
@@ -24,7 +27,10 @@ from ._types import (
     Interrupted,
     Listed,
     Options,
+    Page,
     Progress,
+    RangeOptions,
+    RequestReport,
     Reset,
     Result,
     Row,
@@ -55,7 +61,10 @@ __all__ = [
     "Map",
     "NotFoundError",
     "Options",
+    "Page",
     "Progress",
+    "RangeOptions",
+    "RequestReport",
     "Reset",
     "Result",
     "Row",

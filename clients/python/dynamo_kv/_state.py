@@ -6,6 +6,7 @@ from collections import OrderedDict
 from collections.abc import Iterator
 
 from ._errors import DynamoError, UnavailableError, error_of
+from ._local import Local
 from ._wire import Json, Request, Response
 
 SESSION_KEYS = 2000  # about as many as a session of the Go client has
@@ -21,19 +22,19 @@ class Seen:
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._mutex = threading.Lock()
+        self._mutex = Local(threading.Lock)
         self._contexts: OrderedDict[Name, str] = OrderedDict()
 
     def get(self, name: Name) -> str | None:
         return self._contexts.get(name)
 
     def wrote(self, name: Name, context: str | None) -> None:
-        with self._mutex:
+        with self._mutex.get():
             self._store(name, context)
 
     def read(self, name: Name, sent: str | None, context: str | None) -> None:
         """Stores the context of a read, unless the read may have missed a write of the session."""
-        with self._mutex:
+        with self._mutex.get():
             if self.get(name) == sent:
                 self._store(name, context)
 

@@ -11,23 +11,35 @@ Duration = float | timedelta  # a number counts seconds
 
 
 class Options(TypedDict, total=False):
-    """The quorum of a request. The nodes' settings are the defaults."""
+    """The quorum of a request, and its time limit. The defaults come from the nodes and the client."""
 
     r: int
     w: int
     quorum: Literal["sloppy", "strict", "local", "each"]
+    timeout: Duration | None
 
 
 class WriteOptions(Options, total=False):
-    """The quorum of a write, and when its data expires."""
+    """The options of a write, which also say when its data expires."""
 
     ttl: Duration | None
     expires: datetime | None
 
 
+class RangeOptions(Options, total=False):
+    """Selects the rows with a prefix, or those from `start` up to but not including `stop`."""
+
+    prefix: Data | None
+    start: Data | None
+    stop: Data | None
+
+
 @dataclass(frozen=True)
 class Result:
-    """The values of a key, newest first. A write with `context` replaces all of them."""
+    """The values of a key, newest first. A write with `context` replaces all of them.
+
+    The context of a key that was never written is the empty string, which covers no value.
+    """
 
     siblings: list[bytes]
     context: str | None
@@ -55,11 +67,33 @@ class Row(Result):
 
 
 @dataclass(frozen=True)
+class Page:
+    """A part of a range. `cursor` continues behind its rows, and is None at the end of the range."""
+
+    rows: list[Row]
+    cursor: str | None
+
+
+@dataclass
+class RequestReport:
+    """One HTTP request to one node. Without an answer, it has no `status` and no `request_id`."""
+
+    method: str
+    path: str
+    node: str
+    seconds: float = 0
+    status: int | None = None
+    request_id: str | None = None  # as in the node's log
+    error: BaseException | None = None
+
+
+@dataclass(frozen=True)
 class GuardedValue:
     """The state of a guarded key. A missing key has no value and the version 0."""
 
     value: bytes | None
     version: int
+    expires: datetime | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

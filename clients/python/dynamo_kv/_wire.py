@@ -4,13 +4,26 @@ import json
 import math
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import quote
 
-from ._errors import DynamoError, error_of
-from ._types import Current, Data, Deleted, Duration, Event, Listed, Progress, Reset, Result, Row
+from ._errors import DynamoError, UnavailableError, error_of
+from ._types import (
+    Current,
+    Data,
+    Deleted,
+    Duration,
+    Event,
+    Listed,
+    Progress,
+    RequestReport,
+    Reset,
+    Result,
+    Row,
+)
 
 Json = dict[str, Any]
 
@@ -35,6 +48,14 @@ def path_of(route: str, key: Data) -> str:
     return f"/v1/{route}/{quote(to_bytes(key), safe='')}"
 
 
+def query_of(options: Mapping[str, object], own: Json) -> Json:
+    """Adds the client's own parameters to the caller's. Nodes refuse the options that they do not know."""
+    for name in options.keys() & own.keys():
+        if options[name] not in (None, own[name]):
+            raise TypeError(f"this call does not take the option {name}")
+    return {**options, **own}
+
+
 def parameter(name: str, value: Any) -> Data:
     """Returns the value of a parameter as nodes expect it."""
     if name in ("ttl", "wait", "timeout"):
@@ -51,6 +72,11 @@ class Response:
     body: bytes = b""
 
     @property
+    def is_from_node(self) -> bool:
+        """Reports whether a node has answered, and not a proxy or another server."""
+        return "dynamo-request-id" in self.headers or "dynamo-context" in self.headers
+
+    @property
     def context(self) -> str | None:
         return self.headers.get("dynamo-context")
 
@@ -58,16 +84,22 @@ class Response:
     def version(self) -> int:
         return int(self.headers["etag"].removeprefix("W/").strip('"'))
 
+    def describe(self, report: RequestReport) -> None:
+        report.status = self.status
+        report.request_id = self.headers.get("dynamo-request-id")
+
     def json(self) -> Json:
         return dict(json.loads(self.body))
 
     def error(self) -> DynamoError:
-        try:
-            return error_of(self.json()["error"], self.status)
-        except (ValueError, KeyError, TypeError):  # a proxy has answered, and may have passed the request on
-            message = f"HTTP status {self.status}: {self.body[:200]!r}"
-            outcome = "unknown" if self.status >= 500 else "not_written"
-            return error_of({"code": "http", "message": message, "outcome": outcome}, self.status)
+        if self.is_from_node:
+            with suppress(ValueError, KeyError, TypeError):
+                return error_of(self.json()["error"], self.status)
+        sender = "" if self.is_from_node else " from a server that is not a node"
+        message = f"HTTP status {self.status}{sender}: {self.body[:200]!r}"
+        kind = UnavailableError if self.status < 400 or self.status in (502, 503, 504) else DynamoError
+        refused = 400 <= self.status < 500  # otherwise a proxy may have passed the request on
+        return kind(message, "http", may_be_stored=not refused)
 
 
 @dataclass
@@ -81,6 +113,7 @@ class Request:
     missing_ok: bool = False  # not_found is a response, not an error
     extra_time: float = 0  # seconds that the node may need beyond those of a simple request
     accept: Callable[[Response], None] | None = None  # raises UnavailableError to ask for a retry
+    queue: Literal["requests", "locks"] | None = "requests"  # where it waits for its turn; None: nowhere
     may_be_stored: bool = False  # an attempt had the outcome unknown
 
     def head(self, query: Mapping[str, Any], headers: Mapping[str, str | None]) -> bytes:
@@ -116,7 +149,7 @@ def result_of(response: Response) -> Result:
     if response.status == 300:
         body = response.json()
         return Result(siblings_of(body["siblings"]), body["context"])
-    return Result([] if response.status == 404 else [response.body], response.context)
+    return Result([] if response.status == 404 else [response.body], response.context or "")
 
 
 def members_of(body: Json) -> set[str]:
@@ -131,7 +164,12 @@ def fields_of(body: Json) -> dict[str, bytes]:
 def row_of(row: Json) -> Row:
     siblings = siblings_of(row.get("values", []))
     return Row(
-        siblings, row.get("context"), name_of(row, "row"), members_of(row), fields_of(row), "omitted" in row
+        siblings,
+        row.get("context", ""),
+        name_of(row, "row"),
+        members_of(row),
+        fields_of(row),
+        "omitted" in row,
     )
 
 

@@ -1,26 +1,30 @@
 """Failover and retries, by the table "What may be retried" in docs/errors.md."""
 
-import json
+import logging
 import math
 import random
 import time
-from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import TypeVar
 
 from .._errors import DynamoError, UnavailableError
-from .._types import Checkpoint, Event, Interrupted, Listed, Reset
-from .._wire import Json, Request, Response, event_of
-from .http import Node
-from .system import sleep
+from .._local import Local
+from .._types import Duration, RequestReport
+from .._wire import Json, Request, Response, seconds
+from .http import Connection, Node
+from .queues import Queues
+from .system import owner, sleep, start
+
+T = TypeVar("T")
 
 # Times are in seconds.
 MAX_NODE_TIMEOUT = 60  # the most that nodes accept
 NODE_SHARE = 2 / 3  # of an attempt's time, so that the node can report its timeout and the outcome
 MIN_ATTEMPT = 0.05  # a shorter attempt would only hide the previous error
 PROBE_AFTER = 5  # without an answer, a node must answer a probe before it gets an unrepeatable write
-WATCH_SILENCE = 12  # nodes send an event every 5 s
-STAY_STEP = 2  # a watch stays this much longer at a node that is cut off, after each move in vain
-MAX_STAY = 30
+RETURN_EVERY = 5  # how often the client checks whether a node that it has left is back
+LONG_POLL = 2  # short, so that a waiter soon notices a frozen node
 OLD_RELEASE = 60  # how long a node is assumed not to know the parameter context
 
 
@@ -29,38 +33,119 @@ def backoff(failures: int) -> float:
     return min(1, 0.02 * 2.0 ** min(failures, 6)) * random.uniform(0.5, 1)
 
 
-class Cluster:
-    """Sends all requests to the first node. A node that fails becomes the last one."""
+def deadline_after(duration: Duration | None) -> float:
+    return math.inf if duration is None else time.monotonic() + seconds(duration)
 
-    def __init__(self, nodes: list[Node], authorization: str | None, timeout: float, attempt: float) -> None:
+
+class Cluster:
+    """Sends all requests to the first node. A node that fails becomes the last one, until it is back."""
+
+    def __init__(
+        self,
+        nodes: list[Node],
+        authorization: str | None,
+        timeout: float,
+        attempt: float,
+        max_in_flight: int,
+        on_request: Callable[[RequestReport], object] | None,
+    ) -> None:
         self.nodes = nodes  # replaced and never changed, so that threads need no lock
         self.timeout = timeout
+        self.attempt = attempt
+        self.queues = Local(lambda: Queues(max_in_flight), owner)
+        self.closings = 0  # a watch ends when this number changes
+        self._preferred = nodes  # the order without failures
         self._authorization = authorization
-        self._attempt = attempt
+        self._on_request = on_request
+        self._watching = Local(set[Connection])
+        self._served = -math.inf  # monotonic time of the latest final answer to a request of a queue
+        self._return_at = math.inf  # monotonic time of the next check of preferred nodes
 
-    def _demote(self, node: Node) -> None:
+    def demote(self, node: Node) -> None:
+        self._return_at = time.monotonic() + RETURN_EVERY
         self.nodes = sorted(self.nodes, key=lambda other: other is node)
         node.disconnect()
 
-    def _head(self, node: Node, request: Request, query: Json) -> bytes:
+    def head(self, node: Node, request: Request, query: Json) -> bytes:
         return request.head(query, {"Host": node.name, "Authorization": self._authorization})
 
-    async def call(self, request: Request, timeout: float = math.inf, attempt: float = math.inf) -> Response:
-        """Runs a request. `timeout` and `attempt` can shorten the client's time limits."""
+    def end_watches(self) -> None:
+        self.closings += 1
+        for connection in self._watching.get().copy():
+            connection.socket.interrupt()
+
+    @contextmanager
+    def interrupting(self, connection: Connection) -> Iterator[None]:
+        """Lets `end_watches` interrupt a connection."""
+        watching = self._watching.get()
+        watching.add(connection)
+        try:
+            yield
+        finally:
+            watching.discard(connection)
+
+    @contextmanager
+    def reporting(self, node: Node, request: Request) -> Iterator[RequestReport]:
+        """Reports an HTTP request to the hook when it has ended."""
+        report = RequestReport(request.method, request.path, node.name)
+        began = time.monotonic()
+        try:
+            yield report
+        except BaseException as error:
+            report.error = None if isinstance(error, GeneratorExit) else error
+            raise
+        finally:
+            report.seconds = time.monotonic() - began
+            try:
+                if self._on_request:
+                    self._on_request(report)
+            except Exception:  # it must not hide the outcome of a write
+                logging.getLogger("dynamo_kv").exception("on_request has failed")
+
+    async def call(self, request: Request, deadline: float = math.inf, attempt: float = math.inf) -> Response:
+        """Runs a request when it has its turn. `deadline` and `attempt` can shorten the time limits."""
+        began = time.monotonic()
         extra = request.extra_time + len(request.body) / (1 << 20)
-        deadline = time.monotonic() + min(timeout, self.timeout + 2 * extra)
-        patience = min(attempt, self._attempt) + extra
+        patience = min(attempt, self.attempt) + extra
+        timeout = self.timeout + 2 * extra
+        if (own := request.query.get("timeout")) is not None:
+            if not seconds(own) > 0:
+                raise ValueError(f"timeout is {own}; it must be above 0")
+            timeout = seconds(own) + request.query.get("wait", 0)
+            deadline = min(deadline, began + timeout)
+        if began > self._return_at and self.nodes[0] is not self._preferred[0]:
+            self._return_at = began + RETURN_EVERY
+            start(self._return_to_preferred)
+        if not request.queue:
+            return await self._retry(request, patience, min(deadline, began + timeout))
+
+        def end() -> float:  # time in the queue counts only while the cluster answers no other request
+            return min(deadline, max(began, self._served) + timeout)
+
+        queue = self.queues.get().in_flight[request.queue]
+        if await queue.enter(deadline - began):
+            try:
+                if time.monotonic() < end():
+                    return await self._retry(request, patience, end())
+            finally:
+                queue.leave()
+        raise UnavailableError("timed out behind other requests of this client; nothing was sent", "timeout")
+
+    async def _retry(self, request: Request, patience: float, deadline: float) -> Response:
         failures = 0
         while True:
             node = self.nodes[0]
             try:
-                return await self._try(node, request, patience, deadline)
+                response = await self._try(node, request, patience, deadline)
+                self._note_served(request)
+                return response
             except DynamoError as error:
                 request.may_be_stored |= error.may_be_stored and request.method != "GET"
                 error.may_be_stored = request.may_be_stored
                 if not isinstance(error, UnavailableError):
+                    self._note_served(request)
                     raise
-                self._demote(node)
+                self.demote(node)
                 failures += 1
                 pause = 0.0
                 if failures % len(self.nodes) == 0:  # all nodes have failed, so they may just be slow
@@ -70,6 +155,10 @@ class Cluster:
                 if could_run_twice or time.monotonic() + pause + MIN_ATTEMPT > deadline:
                     raise
             await sleep(pause)
+
+    def _note_served(self, request: Request) -> None:
+        if request.queue:
+            self._served = time.monotonic()
 
     async def _try(self, node: Node, request: Request, patience: float, deadline: float) -> Response:
         def left() -> float:
@@ -82,99 +171,82 @@ class Cluster:
         query: Json = {"timeout": min(limit * NODE_SHARE, MAX_NODE_TIMEOUT)}
         if time.monotonic() - node.refused_context < OLD_RELEASE:
             query["context"] = None
-        head = self._head(node, request, query)
-        with node.use(await node.connect(patience), limit) as connection:
-            response = await connection.exchange(head, request.body)
-            response.body = await connection.read_body()
-        if response.status <= 300 or response.status == 304:
-            if request.accept:
-                request.accept(response)
-            return response
-        error = response.error()
-        if error.code == "not_found" and request.missing_ok:
-            return response
-        if 'parameter "context" is unknown' in str(error) and "context" not in query:  # release 0.4
-            node.refused_context = time.monotonic()
+        try:
+            response = await self._send(node, request, query, patience, limit)
+        except DynamoError as error:
+            if "context" in query or 'parameter "context" is unknown' not in str(error):
+                raise
+            node.refused_context = time.monotonic()  # release 0.4
             return await self._try(node, request, patience, deadline)
-        raise error
+        if request.accept:
+            request.accept(response)
+        return response
+
+    async def _send(
+        self, node: Node, request: Request, query: Json, connect: float, limit: float
+    ) -> Response:
+        """Sends one HTTP request, and raises an error unless a node reports success."""
+        head = self.head(node, request, query)
+        with self.reporting(node, request) as report:
+            with node.use(await node.connect(connect), limit) as connection:
+                response = await connection.exchange(head, request.body)
+                response.body = await connection.read_body()
+            response.describe(report)
+            if response.is_from_node and (response.status <= 300 or response.status == 304):
+                return response
+            error = response.error()
+            if error.code == "not_found" and request.missing_ok:
+                return response
+            raise error
 
     async def _probe(self, node: Node, limit: float) -> None:
         try:
-            with node.use(await node.connect(limit), limit) as connection:
-                await connection.exchange(self._head(node, Request("GET", "/health"), {}), b"")
-                await connection.read_body()
-        except UnavailableError as error:
+            await self._send(node, Request("GET", "/health"), {}, limit, limit)
+        except DynamoError as error:
             error.may_be_stored = False
-            raise
+            if error.code in ("network", "timeout"):  # any answer will do: a proxy may hide this path
+                raise
 
-    async def pages(
-        self, request: Request, name: str, limit: int | None = None
-    ) -> AsyncGenerator[Json, None]:
-        """Yields the entries in the field `name` of all pages."""
+    async def _return_to_preferred(self) -> None:
+        """Moves to the first preferred node that can serve all keys, so that clients spread evenly again."""
+        health = Request("GET", "/health", {"available": "all", "filled": True})
+        for node in self._preferred[: self._preferred.index(self.nodes[0])]:
+            with suppress(DynamoError):
+                await self._send(node, health, {}, self.attempt, self.attempt)
+                left = self.nodes[0]
+                self.nodes = [node, *(other for other in self._preferred if other is not node)]
+                left.disconnect()
+                return
+
+    async def pages(self, request: Request, limit: int | None = None) -> AsyncGenerator[Json, None]:
+        """Yields the pages of a list. With a limit, they have at most that many rows together."""
         while limit is None or limit > 0:
-            request.query["limit"] = limit and min(limit, 1000)
+            if limit:
+                request.query["limit"] = min(limit, 1000)
             page = (await self.call(request)).json()
-            entries = page.get(name) or []
-            for entry in entries:
-                yield entry
+            yield page
             if "cursor" not in page:
                 return
             request.query["cursor"] = page["cursor"]
-            limit = limit and limit - len(entries)
+            limit = limit and limit - len(page.get("rows") or [])
 
-    async def watch(self, request: Request) -> AsyncGenerator[Event, None]:
-        """Follows a collection. It also leaves a node whose replica is cut off from most others."""
-        failures = 0
-        most_owners = 1  # nodes of release 0.4 do not say that they are cut off
-        moves = 0  # since a replica reached a majority
-        request.query["progress"] = True
+    async def poll(
+        self,
+        request: Request,
+        decode: Callable[[Response], T],
+        condition: Callable[[T], object],
+        deadline: float,
+    ) -> T | None:
+        """Reads a key after each change, until it meets a condition. Returns None at the deadline."""
+        request.query["wait"] = LONG_POLL  # without an ETag, the node answers at once
         while True:
-            node = self.nodes[0]
-            stay_until = time.monotonic() + min(moves * STAY_STEP, MAX_STAY)
-            try:
-                async with aclosing(self._events(node, request)) as events:
-                    async for event in events:
-                        if isinstance(event, Reset):
-                            request.query["cursor"] = None
-                        if not isinstance(event, Checkpoint):
-                            yield event
-                            continue
-                        if not request.query["cursor"] and not isinstance(event, Listed):  # release 0.4
-                            yield Listed(event.cursor, event.owners)
-                        yield event
-                        request.query["cursor"] = event.cursor
-                        failures = 0
-                        most_owners = max(most_owners, event.owners)
-                        seems_cut_off = not request.query["progress"] and 2 * event.owners <= most_owners
-                        if not event.cut_off and not seems_cut_off:
-                            moves = 0
-                        elif time.monotonic() >= stay_until:
-                            moves += 1
-                            break
-            except UnavailableError as error:
-                error.may_be_stored = False
-                yield Interrupted(error)
-            except DynamoError as error:
-                if not request.query["progress"] or 'parameter "progress" is unknown' not in str(error):
-                    raise
-                request.query["progress"] = None  # release 0.4
-                continue
-            request.query["progress"] = True
-            self._demote(node)
-            await sleep(backoff(failures))
-            failures += 1
-
-    async def _events(self, node: Node, request: Request) -> AsyncGenerator[Event, None]:
-        head = self._head(node, request, {})
-        with node.use(await node.connect(self._attempt), WATCH_SILENCE) as connection:
-            response = await connection.exchange(head, b"")
-            if response.status != 200:
-                response.body = await connection.read_body()
-                raise response.error()
-            rest = b""
-            while part := await connection.read_part():
-                *lines, rest = (rest + part).split(b"\n")
-                for line in lines:
-                    if event := event_of(json.loads(line)):
-                        yield event
-            raise ConnectionError("the node has ended the watch")
+            response = await self.call(request)
+            if response.status != 304:
+                if condition(state := decode(response)):
+                    return state
+                request.headers["If-None-Match"] = response.headers.get("etag", '"0"')
+            wait = min(deadline - time.monotonic(), LONG_POLL)
+            if wait <= 0:
+                return None
+            request.query["wait"] = request.extra_time = wait
+            request.queue = None  # it would keep the write that it waits for from being sent

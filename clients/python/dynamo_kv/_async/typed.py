@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Unpack
 
 from .._types import Data, Duration, Options, WriteOptions
-from .._wire import Json, Request, fields_of, members_of, path_of, to_base64
+from .._wire import Json, Request, fields_of, members_of, path_of, query_of, to_base64
 from .cluster import Cluster
 
 
@@ -21,7 +21,7 @@ class _Handle:
 
     def _request(self, method: str, options: Mapping[str, object]) -> Request:
         # The context of a set or map can outgrow the header limits of proxies.
-        request = Request(method, self._path, {**options, "row": self._row, "context": False})
+        request = Request(method, self._path, query_of(options, {"row": self._row, "context": False}))
         if method != "GET":
             request.headers["Idempotency-Key"] = secrets.token_hex(16)
         return request
@@ -117,7 +117,7 @@ class Expiry(_Handle):
 
     async def set(self, when: Duration | datetime, **options: Unpack[Options]) -> None:
         name = "expires" if isinstance(when, datetime) else "ttl"
-        await self._cluster.call(self._request("PUT", {**options, name: when}))
+        await self._cluster.call(self._request("PUT", query_of(options, {name: when})))
 
     async def remove(self, **options: Unpack[Options]) -> None:
         await self._cluster.call(self._request("DELETE", options))

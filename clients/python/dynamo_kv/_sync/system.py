@@ -1,14 +1,30 @@
 """Sockets and background work with threads. _async/system.py has the same names for asyncio."""
 
+import math
 import os
 import socket
 from collections.abc import Callable
+from contextlib import suppress
 from ssl import SSLContext, SSLWantReadError
-from threading import Event, Thread
+from threading import Event, Thread, current_thread
 from time import sleep
-from typing import Self
+from typing import Self, TypeVar
 
-__all__ = ["Event", "Socket", "Task", "owner", "sleep", "wait"]
+__all__ = [
+    "Event",
+    "Interruption",
+    "Socket",
+    "caller",
+    "clean_up",
+    "owner",
+    "shield",
+    "sleep",
+    "start",
+    "wait",
+]
+
+T = TypeVar("T")
+Interruption = BaseException  # such as KeyboardInterrupt
 
 
 def owner() -> object:
@@ -16,14 +32,29 @@ def owner() -> object:
     return os.getpid()
 
 
+def caller() -> object:
+    return current_thread()
+
+
 def wait(event: Event, timeout: float) -> bool:
-    return event.wait(timeout)
+    return event.wait(None if timeout == math.inf else timeout)
 
 
-class Task(Thread):
-    def __init__(self, run: Callable[[], None]) -> None:
-        super().__init__(target=run, name="dynamo-kv", daemon=True)
-        self.start()
+def start(run: Callable[[], None]) -> Thread:
+    """Runs a function in the background."""
+    thread = Thread(target=run, name="dynamo-kv", daemon=True)
+    thread.start()
+    return thread
+
+
+def shield(run: Callable[[], T]) -> T:
+    """Runs a function. Unlike a task, a thread cannot be cancelled."""
+    return run()
+
+
+def clean_up(run: Callable[[], None], timeout: float) -> None:
+    """Runs a function in the background, and waits up to `timeout` for it."""
+    start(run).join(timeout)
 
 
 class Socket:
@@ -50,6 +81,11 @@ class Socket:
         except OSError as error:
             return isinstance(error, BlockingIOError | SSLWantReadError)
         return False
+
+    def interrupt(self) -> None:
+        """Ends the `receive` of another thread."""
+        with suppress(OSError):  # it is closed already
+            socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # SSLSocket's method is not thread-safe
 
     def close(self) -> None:
         self._socket.close()

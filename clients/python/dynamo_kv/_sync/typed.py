@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Unpack
 
 from .._types import Data, Duration, Options, WriteOptions
-from .._wire import Json, Request, fields_of, members_of, path_of, to_base64
+from .._wire import Json, Request, fields_of, members_of, path_of, query_of, to_base64
 from .cluster import Cluster
 
 
@@ -22,7 +22,7 @@ class _Handle:
 
     def _request(self, method: str, options: Mapping[str, object]) -> Request:
         # The context of a set or map can outgrow the header limits of proxies.
-        request = Request(method, self._path, {**options, "row": self._row, "context": False})
+        request = Request(method, self._path, query_of(options, {"row": self._row, "context": False}))
         if method != "GET":
             request.headers["Idempotency-Key"] = secrets.token_hex(16)
         return request
@@ -116,7 +116,7 @@ class Expiry(_Handle):
 
     def set(self, when: Duration | datetime, **options: Unpack[Options]) -> None:
         name = "expires" if isinstance(when, datetime) else "ttl"
-        self._cluster.call(self._request("PUT", {**options, name: when}))
+        self._cluster.call(self._request("PUT", query_of(options, {name: when})))
 
     def remove(self, **options: Unpack[Options]) -> None:
         self._cluster.call(self._request("DELETE", options))

@@ -1,0 +1,91 @@
+"""Ranges and watches of rows."""
+
+from collections.abc import AsyncGenerator
+from typing import Unpack
+
+from .._types import Data, Event, Page, RangeOptions, Row
+from .._wire import (
+    Json,
+    Request,
+    path_of,
+    query_of,
+    row_of,
+)
+from .store import Store
+from .watch import Watch
+
+PAGE_SECONDS = 1  # that a node may need for a page of rows
+SWEEP_SECONDS = 10  # for a part of a count or delete
+
+
+class Collection(Store):
+    """Rows in the order of their keys."""
+
+    _collection: bytes
+
+    async def range(
+        self,
+        *,
+        reverse: bool = False,
+        limit: int | None = None,
+        cursor: str | None = None,
+        **options: Unpack[RangeOptions],
+    ) -> AsyncGenerator[Row, None]:
+        """Yields the selected rows. With the cursor of a page, it begins behind that page."""
+        async for page in self._pages(options, reverse, limit, cursor):
+            for row in page.get("rows") or []:
+                yield row_of(row)
+
+    async def page(
+        self, limit: int, *, reverse: bool = False, cursor: str | None = None, **options: Unpack[RangeOptions]
+    ) -> Page:
+        """Returns up to `limit` rows of a range, and the cursor for the next page."""
+        if limit < 1:
+            raise ValueError(f"limit is {limit}; it must be at least 1")
+        parts = [part async for part in self._pages(options, reverse, limit, cursor)]
+        return Page(
+            [row_of(row) for part in parts for row in part.get("rows") or []], parts[-1].get("cursor")
+        )
+
+    async def count(self, **options: Unpack[RangeOptions]) -> int:
+        """Counts the selected rows, by default all."""
+        return await self._sweep("GET", options)
+
+    async def delete_range(self, **options: Unpack[RangeOptions]) -> int:
+        """Deletes the selected rows, by default all. After a failover, the count can be too low."""
+        return await self._sweep("DELETE", options)
+
+    def watch(
+        self,
+        *,
+        prefix: Data | None = None,
+        cursor: str | None = None,
+        quorum: str | None = None,
+        r: int | None = None,
+    ) -> AsyncGenerator[Event, None]:
+        """Yields all rows and then their changes. After a failure, it resumes at another node."""
+        query = {"prefix": prefix or None, "cursor": cursor, "quorum": quorum, "r": r}
+        return Watch(self._cluster, Request("GET", path_of("watch", self._collection), query)).events()
+
+    def _pages(
+        self, options: RangeOptions, reverse: bool, limit: int | None, cursor: str | None
+    ) -> AsyncGenerator[Json, None]:
+        query = {**_selection(options), "reverse": reverse or None, "cursor": cursor}
+        request = Request("GET", path_of("rows", self._collection), query, extra_time=PAGE_SECONDS)
+        return self._cluster.pages(request, limit)
+
+    async def _sweep(self, method: str, options: RangeOptions) -> int:
+        request = Request(
+            method, path_of("collections", self._collection), _selection(options), extra_time=SWEEP_SECONDS
+        )
+        count = 0
+        async for part in self._cluster.pages(request):
+            count += part["count"]
+            request.may_be_stored |= method == "DELETE" and count > 0
+        return count
+
+
+def _selection(options: RangeOptions) -> Json:
+    query: Json = {**options}
+    own = {"from": query.pop("start", None), "to": query.pop("stop", None), "limit": None}
+    return query_of(query, own)

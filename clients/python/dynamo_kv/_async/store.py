@@ -1,0 +1,202 @@
+"""The operations on values and rows."""
+
+import secrets
+from collections.abc import Callable, Iterable, Mapping
+from typing import TypeVar, Unpack
+
+from .._errors import BatchError, DynamoError
+from .._state import Batch, Name, Seen, split
+from .._types import Data, Duration, Options, Result, WriteOptions
+from .._wire import (
+    Json,
+    Request,
+    parameter,
+    path_of,
+    query_of,
+    result_of,
+    siblings_of,
+    to_base64,
+    to_bytes,
+)
+from .cluster import Cluster, deadline_after
+from .typed import Counter, Expiry, Map, Set
+
+Key = TypeVar("Key", bound=Data)
+
+
+class Store:
+    """The operations that ordinary keys and the rows of a collection share."""
+
+    def __init__(self, cluster: Cluster, seen: Seen, collection: bytes | None) -> None:
+        self._cluster = cluster
+        self._seen = seen
+        self._collection = collection
+
+    async def get(self, key: Data, *, seen: str | None = None, **options: Unpack[Options]) -> Result:
+        """Reads a key. With a context in `seen`, the result is at least that recent."""
+        seen = seen or self._seen.get(self._name(key))
+        request = self._request("GET", key, options)
+        request.headers["Dynamo-Seen"] = seen
+        result = result_of(await self._cluster.call(request))
+        self._seen.read(self._name(key), seen, result.context)
+        return result
+
+    async def wait_for(
+        self,
+        key: Data,
+        condition: Callable[[Result], object],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[Options],
+    ) -> Result | None:
+        """Returns the key's state as soon as it meets a condition, or None when `wait` is over."""
+        seen = self._seen.get(self._name(key))
+        request = self._request("GET", key, options)
+        request.headers["Dynamo-Seen"] = seen
+        result = await self._cluster.poll(request, result_of, condition, deadline_after(wait))
+        if result is not None:
+            self._seen.read(self._name(key), seen, result.context)
+        return result
+
+    async def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        context: str | None = None,
+        overwrite: bool = False,
+        idempotency_key: str | None = None,
+        **options: Unpack[WriteOptions],
+    ) -> str | None:
+        """Stores a value, and returns its context. Without `context` or `overwrite`, it adds a sibling."""
+        request = self._request("PUT", key, {**options, "overwrite": overwrite or None})
+        request.body = to_bytes(value)
+        return await self._write(key, request, context, idempotency_key)
+
+    async def delete(
+        self,
+        key: Data,
+        *,
+        context: str | None = None,
+        idempotency_key: str | None = None,
+        **options: Unpack[Options],
+    ) -> str | None:
+        """Deletes the values that `context` covers. Without a context, it deletes all values."""
+        request = self._request("DELETE", key, query_of(options, {"overwrite": context is None}))
+        if context == "":  # of a read that has found nothing
+            return context
+        return await self._write(key, request, context, idempotency_key)
+
+    async def update(
+        self, key: Data, change: Callable[[list[bytes]], Data], **options: Unpack[WriteOptions]
+    ) -> str | None:
+        """Replaces the siblings with `change(siblings)`. A concurrent write stays as a sibling."""
+        of_read: Json = {name: value for name, value in options.items() if name in ("r", "quorum", "timeout")}
+        old = await self.get(key, **of_read)
+        return await self.put(key, change(old.siblings), context=old.context, **options)
+
+    async def get_many(self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
+        """Reads any number of keys in batches. It raises the error of the first key that fails."""
+        items = {key: {"op": "get", "seen": self._seen.get(self._name(key))} for key in _several(keys)}
+        results = {}
+        for key, found in (await self._batch(items, {**options})).items():
+            if not isinstance(found, DynamoError):
+                results[key] = Result(siblings_of(found.get("values", [])), found.get("context", ""))
+                self._seen.read(self._name(key), items[key]["seen"], found.get("context"))
+            elif found.code == "too_large":  # the response was full
+                results[key] = await self.get(key, **options)
+            else:
+                raise found
+        return results
+
+    async def put_many(
+        self, values: Mapping[Key, Data], *, overwrite: bool = False, **options: Unpack[WriteOptions]
+    ) -> None:
+        """Stores any number of values in batches. This is no transaction; see BatchError."""
+        query: Json = {**options}
+        shared: Json = {"op": "put", "overwrite": overwrite}
+        for name in "ttl", "expires":
+            if (when := query.pop(name, None)) is not None:
+                shared[name] = parameter(name, when)
+        await self._write_many(
+            {k: {**shared, "value_base64": to_base64(v)} for k, v in values.items()}, query
+        )
+
+    async def delete_many(self, keys: Iterable[Data], **options: Unpack[Options]) -> None:
+        """Deletes any number of keys in batches. This is no transaction; see BatchError."""
+        await self._write_many(
+            {key: {"op": "delete", "overwrite": True} for key in _several(keys)}, {**options}
+        )
+
+    def counter(self, key: Data) -> Counter:
+        return Counter(self._cluster, *self._locate(key))
+
+    def set(self, key: Data) -> Set:
+        return Set(self._cluster, *self._locate(key))
+
+    def map(self, key: Data) -> Map:
+        return Map(self._cluster, *self._locate(key))
+
+    def expiry(self, key: Data) -> Expiry:
+        return Expiry(self._cluster, *self._locate(key))
+
+    def _name(self, key: Data) -> Name:
+        return self._collection, to_bytes(key)
+
+    def _locate(self, key: Data) -> tuple[Data, Data | None]:
+        """Returns the name in the path, and the parameter row."""
+        return (key, None) if self._collection is None else (self._collection, to_bytes(key))
+
+    def _request(self, method: str, key: Data, options: Mapping[str, object]) -> Request:
+        name, row = self._locate(key)
+        path = path_of("kv" if row is None else "rows", name)
+        return Request(method, path, query_of(options, {"row": row}), missing_ok=method == "GET")
+
+    async def _write(
+        self, key: Data, request: Request, context: str | None, write_id: str | None
+    ) -> str | None:
+        request.headers = {"Dynamo-Context": context, "Idempotency-Key": write_id or secrets.token_hex(16)}
+        response = await self._cluster.call(request)
+        self._seen.wrote(self._name(key), response.context)
+        return response.context
+
+    async def _write_many(self, items: Mapping[Data, Json], query: Json) -> None:
+        for item in items.values():
+            item["idempotency_key"] = secrets.token_hex(16)
+        errors = {}
+        for key, result in (await self._batch(items, query)).items():
+            if isinstance(result, DynamoError):
+                errors[key] = result
+            else:
+                self._seen.wrote(self._name(key), result.get("context"))
+        if errors:
+            first = next(iter(errors.values()))
+            message = f"{len(errors)} of {len(items)} writes have failed; the first: {first.args[0]}"
+            error = BatchError(
+                message, first.code, may_be_stored=any(e.may_be_stored for e in errors.values())
+            )
+            error.errors = errors
+            raise error
+
+    async def _batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+        path = "/v1/batch" if self._collection is None else path_of("rows", self._collection)
+        field = "key_base64" if self._collection is None else "row_base64"
+        results: list[Json | DynamoError] = []
+        failure = None  # after a failure, the remaining parts are not sent
+        for part in split([{**item, field: to_base64(key)} for key, item in items.items()]):
+            batch = Batch(path, query, part)
+            try:
+                if not failure:
+                    await self._cluster.call(batch.request)
+            except DynamoError as error:
+                failure = error
+            if failure:
+                batch.fail(failure)
+            results += batch.results
+        return dict(zip(items, results, strict=True))
+
+
+def _several(keys: Iterable[Key]) -> Iterable[Key]:
+    if isinstance(keys, str):  # each character would be a key
+        raise TypeError("keys is a single string; pass a list of keys")
+    return keys
