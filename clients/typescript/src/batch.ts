@@ -1,74 +1,135 @@
-import type { Data } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { DynamoError, type ErrorJson, errorOf, UnavailableError } from "./errors.js";
-import type { ContentJson } from "./results.js";
-import type { Query, Reply, Request } from "./wire.js";
+import { batchJson, type Operation, singleRequest, sizeOf } from "./operation.js";
+import { type ContentJson, Result, resultOf, siblingsOf } from "./results.js";
+import { isDots, type Options, type Reply, type Request } from "./wire.js";
 
-const MAX_REQUESTS = 250; // nodes allow 1,000; smaller batches are retried sooner
 const MAX_BYTES = 4 << 20; // nodes allow 16 MiB
 const MS_PER_REQUEST = 5; // added to the time limits
+const NO_RESULT = { error: { code: "http", message: "the answer has no result for this key", outcome: "unknown" } };
 
-/** One request of a batch. `runBatch` sets its result or its error. */
+/** An operation, and who waits for it. Of the result of a write, only the context counts. */
 export interface Item {
-  key: Data;
-  json: Query & { op: "get" | "put" | "delete"; seen?: string | undefined };
-  result?: ContentJson;
-  error?: DynamoError | undefined;
+  operation: Operation;
+  resolve(result: Result): void;
+  reject(error: unknown): void;
 }
 
-/** Runs items in as many HTTP requests as they need. After a request has failed, the remaining ones are not sent. */
-export async function runBatch(cluster: Cluster, template: Request, items: Item[]): Promise<void> {
-  let failure: DynamoError | undefined;
-  for (let pending of split(items)) {
-    const encode = () => JSON.stringify({ requests: pending.map((item) => item.json) });
-    // Each retry has only the items that have failed temporarily.
-    const accept = (reply: Reply) => {
-      const { results } = reply.json<{ results: (ContentJson & { error?: ErrorJson })[] }>();
-      for (const [i, item] of pending.entries()) {
-        const { error, ...result } = results[i] ?? { error: { code: "http", message: "no result", outcome: "unknown" } };
-        item.result = result;
-        if (error && error.code !== "not_found") fail(item, errorOf(error), request);
-        else item.error = undefined;
-      }
-      pending = pending.filter((item) => item.error instanceof UnavailableError);
-      request.body = encode();
-      if (pending[0]?.error) throw copyOf(pending[0].error);
-    };
-    const request: Request = { ...template, body: encode(), extraMs: pending.length * MS_PER_REQUEST, accept };
+/** Operations with equal options, each with its own outcome. A retry has only those that have failed temporarily. */
+export class Batch {
+  #pending: Item[] = [];
+  #bytes = 0;
+  /** The latest temporary errors of pending items. */
+  readonly #errors = new Map<Item, DynamoError>();
+
+  constructor(
+    private readonly cluster: Cluster,
+    /** The path of the collection, or undefined for ordinary keys. */
+    private readonly rowsPath: string | undefined,
+    private readonly options: Options,
+    private readonly maxItems: number,
+  ) {}
+
+  /** Reports whether the item has fit. The first one always does. */
+  add(item: Item): boolean {
+    const bytes = this.#bytes + sizeOf(item.operation);
+    const full = this.#pending.length === this.maxItems || bytes > MAX_BYTES;
+    if (full && this.#pending.length > 0) return false;
+    this.#pending.push(item);
+    this.#bytes = bytes;
+    return true;
+  }
+
+  /** Sends the operations. It returns the error that has ended the whole request, and never throws. */
+  async run(): Promise<unknown> {
+    const [first] = this.#pending;
+    if (first && this.#pending.length === 1 && this.#canGoAlone(first)) return this.#runAlone(first);
+    const { r, w, quorum, signal, timeoutMs } = this.options;
+    const request: Request = { method: "POST", path: this.rowsPath ?? "/v1/batch", query: { r, w, quorum }, signal, timeoutMs };
+    request.extraMs = this.#pending.length * MS_PER_REQUEST;
+    request.accept = (reply) => this.#accept(request, reply);
     try {
-      if (!failure) await cluster.call(request);
+      request.body = this.#encode();
+      await this.cluster.call(request);
+      return undefined;
     } catch (error) {
-      if (!(error instanceof DynamoError)) throw error;
-      failure = error;
+      for (const { operation } of this.#pending) noteOutcome(operation, request.mayBeStored);
+      if (mayConcernOnlyBatch(error) && this.#pending.every((item) => this.#canGoAlone(item))) {
+        return (await Promise.all(this.#pending.map((item) => this.#runAlone(item)))).find(Boolean);
+      }
+      this.fail(error);
+      return error;
     }
-    if (failure) for (const item of pending) fail(item, copyOf(failure), request);
+  }
+
+  /** Rejects all operations that have no outcome. */
+  fail(error: unknown): void {
+    for (const item of this.#pending) {
+      const own = (error instanceof UnavailableError && this.#errors.get(item)) || error;
+      item.reject(own instanceof DynamoError ? withOutcome(own, item.operation.mayBeStored) : own);
+    }
+  }
+
+  #canGoAlone({ operation }: Item): boolean {
+    return this.rowsPath !== undefined || !isDots(operation.key);
+  }
+
+  async #runAlone({ operation, resolve, reject }: Item): Promise<unknown> {
+    try {
+      resolve(resultOf(await this.cluster.call(singleRequest(operation, this.rowsPath, this.options))));
+      return undefined;
+    } catch (error) {
+      reject(error);
+      return error instanceof UnavailableError ? error : undefined;
+    }
+  }
+
+  #encode(): string {
+    return JSON.stringify({ requests: this.#pending.map(({ operation }) => batchJson(operation, this.rowsPath !== undefined)) });
+  }
+
+  #accept(request: Request, reply: Reply): void {
+    for (const { operation } of this.#pending) noteOutcome(operation, request.mayBeStored);
+    const { results } = reply.json<{ results: (ContentJson & { error?: ErrorJson })[] }>();
+    this.#errors.clear();
+    for (const [i, item] of this.#pending.entries()) this.#settle(item, results[i] ?? NO_RESULT);
+    this.#pending = [...this.#errors.keys()];
+    const [temporary] = this.#errors.values();
+    if (!temporary) return;
+    request.body = this.#encode();
+    throw withOutcome(temporary, false);
+  }
+
+  #settle(item: Item, json: ContentJson & { error?: ErrorJson }): void {
+    if (!json.error || json.error.code === "not_found") {
+      item.resolve(new Result(siblingsOf(json.values), json.context ?? ""));
+      return;
+    }
+    const error = errorOf(json.error);
+    noteOutcome(item.operation, error.mayBeStored);
+    const answerWasFull = item.operation.op === "get" && error.code === "too_large" && this.#pending.length > 1;
+    if (answerWasFull) {
+      const alone = new Batch(this.cluster, this.rowsPath, this.options, 1);
+      alone.add(item);
+      void alone.run();
+    } else if (error instanceof UnavailableError) this.#errors.set(item, error);
+    else item.reject(withOutcome(error, item.operation.mayBeStored));
   }
 }
 
-/** Copies an error without its outcome, which differs between items. */
-function copyOf(error: DynamoError): DynamoError {
-  return errorOf(error, error instanceof UnavailableError ? 503 : 0);
+function noteOutcome(operation: Operation, unknown: boolean | undefined): void {
+  if (unknown && operation.op !== "get") operation.mayBeStored = true;
 }
 
-function fail(item: Item, error: DynamoError, request: Request): void {
-  const uncertain = error.mayBeStored || item.error?.mayBeStored || request.mayBeStored;
-  error.mayBeStored = Boolean(uncertain) && item.json.op !== "get";
-  item.error = error;
+/** One malformed operation spoils a batch, and a proxy may refuse its path or its size. */
+function mayConcernOnlyBatch(error: unknown): boolean {
+  if (!(error instanceof DynamoError)) return true;
+  return !(error instanceof UnavailableError) && error.code !== "aborted" && error.code !== "unauthenticated";
 }
 
-function* split(items: Item[]): Generator<Item[]> {
-  let part: Item[] = [];
-  let total = 0;
-  for (const item of items) {
-    const size = Object.values(item.json).reduce<number>((sum, value) => sum + String(value).length, 0);
-    const full = part.length === MAX_REQUESTS || total + size > MAX_BYTES;
-    if (part.length > 0 && full) {
-      yield part;
-      part = [];
-      total = 0;
-    }
-    part.push(item);
-    total += size;
-  }
-  if (part.length > 0) yield part;
+/** Copies an error, because the outcome differs between the operations of a batch. */
+function withOutcome(error: DynamoError, mayBeStored: boolean): DynamoError {
+  const copy = new (error.constructor as typeof DynamoError)(error.message, error.code, { mayBeStored, cause: error.cause });
+  copy.requestId = error.requestId;
+  return copy;
 }

@@ -1,70 +1,44 @@
-import { type Data, nameFromBase64, toBytes } from "./bytes.js";
+import { check, LIMITS, type None, READ } from "./arguments.js";
+import { Batcher } from "./batcher.js";
+import { type Data, nameFromBase64, snapshot } from "./bytes.js";
 import { type ClientOptions, Cluster } from "./cluster.js";
+import { Collection } from "./collection.js";
 import { Guarded } from "./guarded.js";
 import { acquire, type Lock, type LockOptions } from "./lock.js";
-import { Row, type RowJson } from "./results.js";
 import { Store } from "./store.js";
-import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
-import { type Options, pathOf, queryOf, type Request } from "./wire.js";
+import { type Limits, type Options, pathOf, type Request, requestOf } from "./wire.js";
 
-export interface RangeOptions extends Options {
-  prefix?: Data;
-  /** The lowest key. */
-  from?: Data;
-  /** All keys are below this one. */
-  to?: Data;
-  reverse?: boolean;
-  limit?: number;
-}
+const CLIENT = ["user", "secret", "timeoutMs", "attemptTimeoutMs", "shuffle", "maxInFlight", "onRequest", "fetch"];
 
 const LIST_MS = 30_000; // for a page of keys, as in the HTTP API
-
-/** Rows in the order of their keys. */
-export class Collection extends Store {
-  constructor(
-    cluster: Cluster,
-    contexts: Map<string, string> | undefined,
-    private readonly name: Data,
-  ) {
-    super(cluster, contexts, name);
-  }
-
-  async *range(options: RangeOptions = {}): AsyncGenerator<Row, void> {
-    const { prefix, from, to, reverse, limit, signal } = options;
-    const query = { ...queryOf(options), prefix, from, to, reverse };
-    const request: Request = { method: "GET", path: pathOf("rows", this.name), query, signal, extraMs: 1000 };
-    for await (const row of this.cluster.pages<RowJson>(request, "rows", limit)) yield new Row(row);
-  }
-
-  /** Yields all rows and then their changes. After a failure, it resumes at another node. */
-  watch(options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
-    return watch(this.cluster, pathOf("watch", this.name), options);
-  }
-}
 
 /** All operations of a client or a session. */
 export class Database extends Store {
   /** Returns a session, whose gets see its own latest put or delete. */
-  session(): Database {
-    return new Database(this.cluster, new Map());
+  session(...extra: None): Database {
+    check("session()", extra);
+    return new Database(this.batcher, new Map());
   }
 
-  collection(name: Data): Collection {
-    return new Collection(this.cluster, this.contexts, toBytes(name));
+  collection(name: Data, ...extra: None): Collection {
+    check("collection(name)", extra);
+    return new Collection(this.batcher, this.contexts, snapshot(name));
   }
 
-  guarded(key: Data, options: { db?: number } = {}): Guarded {
+  guarded(key: Data, options: { db?: number } = {}, ...extra: None): Guarded {
+    check("guarded", extra, options, ["db"]);
     return new Guarded(this.cluster, { path: pathOf("guarded", key), db: options.db });
   }
 
   /** Waits for a lock, which you must release. Throws LockedError when `waitMs` is over. */
-  async lock(key: Data, options: LockOptions = {}): Promise<Lock> {
+  async lock(key: Data, options: LockOptions = {}, ...extra: None): Promise<Lock> {
+    check("lock", extra, options, ["ttlMs", "waitMs", "db", "signal"]);
     return acquire(this.cluster, { path: pathOf("guarded", key), db: options.db }, options);
   }
 
   /** Holds a lock while `work` runs. Throws LockLostError if the lock was lost meanwhile. */
-  async withLock<T>(key: Data, work: (lock: Lock) => T | Promise<T>, options?: LockOptions): Promise<T> {
-    const lock = await this.lock(key, options);
+  async withLock<T>(key: Data, work: (lock: Lock) => T | Promise<T>, options?: LockOptions, ...extra: None): Promise<T> {
+    const lock = await this.lock(key, options, ...extra);
     try {
       const result = await work(lock);
       await lock.release();
@@ -76,18 +50,46 @@ export class Database extends Store {
   }
 
   /** Yields the ordinary keys that have a prefix, in no order. */
-  async *keys(prefix?: Data, options: Options = {}): AsyncGenerator<string, void> {
-    const query = { ...queryOf(options), prefix };
-    const request: Request = { method: "GET", path: "/v1/keys", query, signal: options.signal, extraMs: LIST_MS };
-    for await (const entry of this.cluster.pages<{ key?: string; key_base64: string }>(request, "keys")) {
-      yield entry.key ?? nameFromBase64(entry.key_base64);
+  keys(prefix?: Data, options: Options = {}, ...extra: None): AsyncGenerator<string, void> {
+    check("keys", extra, options, READ);
+    return this.#names(requestOf("GET", "/v1/keys", options, { prefix }), "keys", "key");
+  }
+
+  /** Yields the guarded keys that have a prefix, in no order. */
+  guardedKeys(prefix?: Data, options: Limits & { db?: number } = {}, ...extra: None): AsyncGenerator<string, void> {
+    check("guardedKeys", extra, options, ["db", ...LIMITS]);
+    return this.#names(requestOf("GET", "/v1/guarded", options, { prefix, db: options.db }), "keys", "key");
+  }
+
+  /** Yields the names of the collections that have a prefix, in no order. */
+  collections(prefix?: Data, options: Options = {}, ...extra: None): AsyncGenerator<string, void> {
+    check("collections", extra, options, READ);
+    return this.#names(requestOf("GET", "/v1/collections", options, { prefix }), "collections", "name");
+  }
+
+  /** Throws UnavailableError unless a node can serve all ordinary keys, or with `guarded` all keys. */
+  async ping(options: Limits & { guarded?: boolean } = {}, ...extra: None): Promise<void> {
+    check("ping", extra, options, ["guarded", ...LIMITS]);
+    await this.cluster.call(requestOf("GET", "/health", options, { available: options.guarded ? "all" : "ordinary" }));
+  }
+
+  async *#names(request: Request, list: "keys" | "collections", field: string): AsyncGenerator<string, void> {
+    request.extraMs = LIST_MS;
+    for await (const page of this.cluster.pages<Record<string, Record<string, string>[]>>(request)) {
+      for (const entry of page[list] ?? []) yield entry[field] ?? nameFromBase64(entry[`${field}_base64`] ?? "");
     }
   }
 }
 
-/** A client for a cluster. It connects with its first request, and needs no closing. Share it across your program. */
+/** A client for a cluster. It connects with its first request. Share it across your program. */
 export class Client extends Database {
-  constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
-    super(new Cluster(typeof addresses === "string" ? addresses.split(",") : addresses, options), undefined);
+  constructor(addresses: string | readonly string[], options: ClientOptions = {}, ...extra: None) {
+    check("Client", extra, options, CLIENT);
+    super(new Batcher(new Cluster(typeof addresses === "string" ? addresses.split(",") : addresses, options)), undefined);
+  }
+
+  /** Ends all watches, and closes the idle connections. */
+  close(): void {
+    this.cluster.close();
   }
 }

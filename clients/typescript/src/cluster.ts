@@ -1,11 +1,13 @@
 // Failover and retries, by the table "What may be retried" in docs/errors.md.
 
 import { toBase64 } from "./bytes.js";
-import { DynamoError, UnavailableError } from "./errors.js";
-import { aborted, Node } from "./node.js";
+import { aborted, DynamoError, UnavailableError } from "./errors.js";
+import { Node, type NodeOptions } from "./node.js";
+import { LockQueues, Queue } from "./queue.js";
+import { sleep } from "./runtime.js";
 import { duration, type Query, type Reply, type Request } from "./wire.js";
 
-export interface ClientOptions {
+export interface ClientOptions extends NodeOptions {
   user?: string | undefined;
   secret?: string | undefined;
   /** Limits a request with all its retries; 5,000 by default. */
@@ -14,8 +16,8 @@ export interface ClientOptions {
   attemptTimeoutMs?: number;
   /** With false, the client tries the addresses in the given order. */
   shuffle?: boolean;
-  /** Replaces the global fetch, for example to add a client certificate. It must not retry. */
-  fetch?: typeof fetch;
+  /** Further HTTP requests wait for their turn; 32 by default. */
+  maxInFlight?: number;
 }
 
 const MAX_NODE_TIMEOUT_MS = 60_000; // the most that nodes accept
@@ -24,70 +26,111 @@ const MIN_ATTEMPT_MS = 50; // a shorter attempt would only hide the previous err
 const PROBE_AFTER_MS = 5000; // without an answer, a node must answer a probe before it gets an unrepeatable write
 const OLD_RELEASE_MS = 60_000; // how long a node is assumed not to know the parameter context
 const BYTES_PER_MS = 1024; // a body extends the time limits by a second for each MiB
-const MAX_TIMER_MS = 2 ** 31 - 1; // a longer timer would fire at once
+const RETURN_EVERY_MS = 5000; // how often the client checks whether a node that it has left is back
+const LONG_POLL_MS = 2000; // short, so that a waiter soon notices a frozen node
 
 /** Returns a pause that doubles from 20 ms to 1 s. */
 export function backoff(failures: number): number {
   return Math.min(1000, 20 * 2 ** failures) * (0.5 + Math.random() / 2);
 }
 
-/** Waits for a time, or until the signal is aborted. */
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const wake = () => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", wake);
-      resolve();
-    };
-    const timer = setTimeout(wake, signal?.aborted ? 0 : Math.min(ms, MAX_TIMER_MS));
-    signal?.addEventListener("abort", wake);
-  });
-}
-
-/** Sends all requests to the first node. A node that fails becomes the last one. */
+/** Sends all requests to the first node. A node that fails becomes the last one, until it is back. */
 export class Cluster {
-  readonly nodes: [Node, ...Node[]];
+  nodes: [Node, ...Node[]];
   readonly timeoutMs: number;
+  readonly lockQueues = new LockQueues();
   readonly #attemptMs: number;
+  /** The order of the nodes without failures. */
+  readonly #preferred: Node[];
+  /** Held locks have their own queue, so that a flood of requests does not delay their renewals. */
+  readonly #queues: { requests: Queue; locks: Queue };
+  /** performance.now() of the latest final answer to a request of a queue. */
+  #served = -Infinity;
+  /** performance.now() of the next check of preferred nodes. */
+  #returnAt = Infinity;
+  #closing = new AbortController();
 
   constructor(addresses: readonly string[], options: ClientOptions) {
-    const { user, secret, timeoutMs = 5000, attemptTimeoutMs = 1500, shuffle = true } = options;
+    const { user, secret, timeoutMs = 5000, attemptTimeoutMs = 1500, shuffle = true, maxInFlight = 32 } = options;
     // A node refuses the writes that have waited for it only if it was frozen for a second.
     if (!(timeoutMs > 0 && attemptTimeoutMs >= 1000))
       throw new RangeError("timeoutMs must be above 0, and attemptTimeoutMs at least 1000");
+    if (!(maxInFlight >= 1)) throw new RangeError(`maxInFlight is ${maxInFlight}; it must be at least 1`);
     if ((user === undefined) !== (secret === undefined)) throw new TypeError("pass both user and secret, or neither");
     const authorization = user && `Basic ${toBase64(`${user}:${secret}`)}`;
     const nodes: Node[] = [];
     for (const address of addresses) {
       const place = shuffle ? Math.floor(Math.random() * (nodes.length + 1)) : nodes.length;
-      nodes.splice(place, 0, new Node(address.trim(), options.fetch ?? fetch, authorization));
+      nodes.splice(place, 0, new Node(address.trim(), authorization, options));
     }
     const [first, ...others] = nodes;
     if (!first) throw new TypeError("the client needs at least one address");
     this.nodes = [first, ...others];
-    this.timeoutMs = Math.min(timeoutMs, MAX_TIMER_MS / 2);
+    this.timeoutMs = Number(timeoutMs);
     this.#attemptMs = attemptTimeoutMs;
+    this.#preferred = nodes;
+    this.#queues = { requests: new Queue(maxInFlight), locks: new Queue(maxInFlight) };
+  }
+
+  /** Is aborted by the next `close`. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  close(): void {
+    this.#closing.abort();
+    this.#closing = new AbortController();
+    for (const node of this.nodes) node.transport.closeIdle();
   }
 
   demote(node: Node): void {
     this.nodes.push(...this.nodes.splice(this.nodes.indexOf(node), 1));
+    this.#returnAt = performance.now() + RETURN_EVERY_MS;
     node.answered = -Infinity;
+    node.transport.closeIdle();
   }
 
-  /** Runs a request. `timeoutMs` and `attemptMs` can shorten the client's time limits. */
-  async call(request: Request, timeoutMs = Infinity, attemptMs = Infinity): Promise<Reply> {
+  /** Runs a request when it has its turn. `deadline` and `attemptMs` can shorten the time limits. */
+  async call(request: Request, deadline = Infinity, attemptMs = Infinity): Promise<Reply> {
+    const began = performance.now();
     const extra = (request.extraMs ?? 0) + (request.body?.length ?? 0) / BYTES_PER_MS;
-    const deadline = performance.now() + Math.min(timeoutMs, this.timeoutMs + 2 * extra);
-    let patience = Math.min(attemptMs, this.#attemptMs) + extra;
+    const patience = Math.min(attemptMs, this.#attemptMs) + extra;
+    const timeoutMs = Number(request.timeoutMs ?? this.timeoutMs + 2 * extra);
+    if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs is ${request.timeoutMs}; it must be above 0`);
+    if (began > this.#returnAt && this.nodes[0] !== this.#preferred[0]) void this.#returnToPreferred();
+    if (request.queue === "none") return this.#retry(request, patience, began + timeoutMs);
+
+    const latest = request.timeoutMs ? Math.min(deadline, began + timeoutMs) : deadline;
+    const queue = this.#queues[request.queue ?? "requests"];
+    if (await queue.enter(latest - began, request.signal)) {
+      try {
+        // Time in the queue counts only while the cluster answers no other request.
+        const end = Math.min(latest, Math.max(began, this.#served) + timeoutMs);
+        if (performance.now() < end) return await this.#retry(request, patience, end);
+      } finally {
+        queue.leave();
+      }
+    }
+    const mayBeStored = request.mayBeStored ?? false;
+    if (request.signal?.aborted) throw aborted(request.signal, mayBeStored);
+    throw new UnavailableError("timed out behind other requests of this client", "timeout", { mayBeStored });
+  }
+
+  async #retry(request: Request, patience: number, deadline: number): Promise<Reply> {
     for (let failures = 1; ; failures++) {
       const node = this.nodes[0];
       try {
-        return await this.#try(node, request, patience, deadline);
+        const reply = await this.#try(node, request, patience, deadline);
+        this.#noteServed(request);
+        return reply;
       } catch (error) {
         if (!(error instanceof DynamoError)) throw error;
         request.mayBeStored ||= error.mayBeStored && request.method !== "GET";
         error.mayBeStored = request.mayBeStored;
-        if (!(error instanceof UnavailableError)) throw error;
+        if (!(error instanceof UnavailableError)) {
+          if (error.code !== "aborted") this.#noteServed(request);
+          throw error;
+        }
         this.demote(node);
         const allFailed = failures % this.nodes.length === 0;
         const pause = allFailed ? backoff(failures / this.nodes.length) : 0;
@@ -99,8 +142,11 @@ export class Cluster {
     }
   }
 
+  #noteServed(request: Request): void {
+    if (request.queue !== "none") this.#served = performance.now();
+  }
+
   async #try(node: Node, request: Request, patience: number, deadline: number): Promise<Reply> {
-    if (request.signal?.aborted) throw aborted(request.signal, false);
     const left = () => Math.max(MIN_ATTEMPT_MS, deadline - performance.now());
     if (request.once && performance.now() - node.answered > PROBE_AFTER_MS) {
       await probe(node, Math.min(patience, left()), request.signal);
@@ -110,31 +156,62 @@ export class Cluster {
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
     const query: Query = { ...request.query, timeout: duration(Number(share.toPrecision(2))) };
     if (performance.now() - node.refusedContext < OLD_RELEASE_MS) query.context = undefined;
-    const reply = await node.exchange({ ...request, query }, limit);
-    if (reply.status <= 300 || reply.status === 304) {
+    try {
+      const reply = await node.exchange(request, limit, query);
       request.accept?.(reply);
       return reply;
-    }
-    const error = reply.error();
-    if (error.code === "not_found" && request.missingOk) return reply;
-    if (query.context === false && error.message.includes('parameter "context" is unknown')) {
+    } catch (error) {
+      if (query.context !== false || !String(error).includes('parameter "context" is unknown')) throw error;
       node.refusedContext = performance.now(); // release 0.4
       return this.#try(node, request, patience, deadline);
     }
-    throw error;
   }
 
-  /** Yields the entries of all pages. */
-  async *pages<T>(request: Request, field: "keys" | "rows", limit = Infinity): AsyncGenerator<T, void> {
-    let cursor: string | undefined;
+  /** Moves to the first preferred node that can serve all keys, so that clients spread evenly again. */
+  async #returnToPreferred(): Promise<void> {
+    this.#returnAt = performance.now() + RETURN_EVERY_MS;
+    const health: Request = { method: "GET", path: "/health", query: { available: "all", filled: true }, signal: this.closing };
+    for (const node of this.#preferred.slice(0, this.#preferred.indexOf(this.nodes[0]))) {
+      if (await node.exchange(health, this.#attemptMs).catch(() => false)) {
+        this.nodes = [node, ...this.#preferred.filter((other) => other !== node)];
+        return;
+      }
+    }
+  }
+
+  /** Yields the pages of a list. With a limit, they have at most that many rows together. */
+  async *pages<T>(request: Request, limit = Infinity): AsyncGenerator<T & { cursor?: string }, void> {
     for (let left = limit; left > 0; ) {
-      const reply = await this.call({ ...request, query: { ...request.query, cursor, limit: left < 1000 ? left : undefined } });
-      const page = reply.json<{ keys?: T[]; rows?: T[]; cursor?: string }>();
-      const entries = page[field] ?? [];
-      yield* entries;
+      request.query = { ...request.query, limit: left < 1000 ? left : undefined };
+      const page = (await this.call(request)).json<T & { rows?: unknown[]; cursor?: string }>();
+      yield page;
       if (!page.cursor) return;
-      cursor = page.cursor;
-      left -= entries.length;
+      request.query.cursor = page.cursor;
+      left -= page.rows?.length ?? 0;
+    }
+  }
+
+  /** Reads a key after each change, until it meets a condition. Returns nothing when `waitMs` is over. */
+  async poll<T>(
+    read: Request,
+    decode: (reply: Reply) => T,
+    condition: (state: T) => unknown,
+    waitMs = Infinity,
+  ): Promise<T | undefined> {
+    const deadline = performance.now() + Number(waitMs);
+    const request = { ...read, query: { ...read.query, wait: duration(LONG_POLL_MS) } }; // without an ETag, it does not wait
+    for (;;) {
+      const reply = await this.call(request);
+      if (reply.status !== 304) {
+        const state = decode(reply);
+        if (await condition(state)) return state;
+        request.headers = { ...read.headers, "If-None-Match": reply.etag ?? '"0"' };
+      }
+      request.extraMs = Math.min(deadline - performance.now(), LONG_POLL_MS);
+      if (request.extraMs <= 0) return undefined;
+      request.query.wait = duration(request.extraMs);
+      request.timeoutMs = read.timeoutMs && read.timeoutMs + request.extraMs;
+      request.queue = "none"; // it would keep the write that it waits for from being sent
     }
   }
 }
@@ -143,7 +220,8 @@ async function probe(node: Node, limitMs: number, signal: AbortSignal | undefine
   try {
     await node.exchange({ method: "GET", path: "/health", signal }, limitMs);
   } catch (error) {
-    if (error instanceof DynamoError) error.mayBeStored = false;
-    throw error;
+    if (!(error instanceof DynamoError)) throw error;
+    error.mayBeStored = false;
+    if (error.code === "network" || error.code === "timeout") throw error; // any answer will do: a proxy may hide this path
   }
 }

@@ -86,3 +86,7 @@ export function errorOf(json: ErrorJson, status = 0): DynamoError {
   error.requestId = json.request_id;
   return error;
 }
+
+export function aborted(signal: AbortSignal, mayBeStored: boolean): DynamoError {
+  return new DynamoError("the request was aborted", "aborted", { mayBeStored, cause: signal.reason });
+}

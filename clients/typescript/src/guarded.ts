@@ -1,7 +1,9 @@
-import { type Data, toBytes, toText } from "./bytes.js";
-import { backoff, type Cluster, sleep } from "./cluster.js";
+import { check, LIMITS, type None } from "./arguments.js";
+import { type Data, snapshot, toText } from "./bytes.js";
+import { backoff, type Cluster } from "./cluster.js";
 import { ConditionFailedError } from "./errors.js";
-import { queryOf, type Reply, type Request, type WriteOptions } from "./wire.js";
+import { sleep } from "./runtime.js";
+import { type Limits, type Reply, type Request, requestOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 /** The state of a guarded key. A missing key has no value and the version 0n. */
 export interface GuardedValue {
@@ -10,7 +12,7 @@ export interface GuardedValue {
   version: bigint;
 }
 
-export interface GuardedOptions extends Pick<WriteOptions, "ttlMs" | "expires" | "signal"> {
+export interface GuardedOptions extends Pick<WriteOptions, "ttlMs" | "expires">, Limits {
   /** The version that the key must have. 0n requires that the key is missing. */
   ifVersion?: bigint;
 }
@@ -21,8 +23,8 @@ export interface GuardedKey {
 }
 
 export function guardedRequest(method: Request["method"], { path, db }: GuardedKey, options: GuardedOptions = {}): Request {
-  const { ifVersion, signal } = options;
-  const request: Request = { method, path, query: { ...queryOf(options), db }, signal, missingOk: method === "GET" };
+  const { ifVersion } = options;
+  const request: Request = { ...requestOf(method, path, options, { db }), missingOk: method === "GET" };
   if (ifVersion !== undefined) request.headers = ifVersion ? { "If-Match": `"${ifVersion}"` } : { "If-None-Match": "*" };
   return request;
 }
@@ -39,16 +41,29 @@ export class Guarded {
     private readonly key: GuardedKey,
   ) {}
 
-  async get(options?: Pick<GuardedOptions, "signal">): Promise<GuardedValue> {
+  async get(options?: Limits, ...extra: None): Promise<GuardedValue> {
+    check("get", extra, options, LIMITS);
     return guardedValue(await this.cluster.call(guardedRequest("GET", this.key, options)));
   }
 
-  /** Returns the new version. */
-  async put(value: Data, options?: GuardedOptions): Promise<bigint> {
-    return (await this.cluster.call({ ...guardedRequest("PUT", this.key, options), body: toBytes(value), once: true })).version;
+  /** Returns the key's state as soon as it meets a condition, or undefined when `waitMs` is over. */
+  async waitFor(
+    condition: (state: GuardedValue) => unknown,
+    options: WaitOptions = {},
+    ...extra: None
+  ): Promise<GuardedValue | undefined> {
+    check("waitFor", extra, options, ["waitMs", ...LIMITS]);
+    return this.cluster.poll(guardedRequest("GET", this.key, options), guardedValue, condition, options.waitMs);
   }
 
-  async delete(options?: Pick<GuardedOptions, "ifVersion" | "signal">): Promise<void> {
+  /** Returns the new version. */
+  async put(value: Data, options?: GuardedOptions, ...extra: None): Promise<bigint> {
+    check("put", extra, options, ["ifVersion", "ttlMs", "expires", ...LIMITS]);
+    return (await this.cluster.call({ ...guardedRequest("PUT", this.key, options), body: snapshot(value), once: true })).version;
+  }
+
+  async delete(options?: Pick<GuardedOptions, "ifVersion"> & Limits, ...extra: None): Promise<void> {
+    check("delete", extra, options, ["ifVersion", ...LIMITS]);
     await this.cluster.call({ ...guardedRequest("DELETE", this.key, options), once: true });
   }
 
@@ -56,10 +71,12 @@ export class Guarded {
   async update(
     change: (old: GuardedValue) => Data | Promise<Data>,
     options: Omit<GuardedOptions, "ifVersion"> = {},
+    ...extra: None
   ): Promise<bigint> {
-    const deadline = performance.now() + this.cluster.timeoutMs;
+    check("update", extra, options, ["ttlMs", "expires", ...LIMITS]);
+    const deadline = performance.now() + (options.timeoutMs ?? this.cluster.timeoutMs);
     for (let conflicts = 0; ; conflicts++) {
-      const old = await this.get({ signal: options.signal });
+      const old = await this.get({ signal: options.signal, timeoutMs: options.timeoutMs });
       const value = await change(old);
       try {
         return await this.put(value, { ...options, ifVersion: old.version });

@@ -1,6 +1,7 @@
 export { type Data, toBytes } from "./bytes.js";
-export { Client, type Collection, type Database, type RangeOptions } from "./client.js";
+export { Client, type Database } from "./client.js";
 export type { ClientOptions } from "./cluster.js";
+export type { Collection, Page, RangeOptions, SelectOptions } from "./collection.js";
 export {
   AccessError,
   BatchError,
@@ -15,8 +16,9 @@ export {
 } from "./errors.js";
 export type { Guarded, GuardedOptions, GuardedValue } from "./guarded.js";
 export type { Lock, LockOptions } from "./lock.js";
+export type { RequestReport } from "./node.js";
 export type { Result, Row } from "./results.js";
 export type { DeleteOptions, GetOptions, PutOptions, Store } from "./store.js";
 export type { Counter, DynamoMap, DynamoSet, Expiry } from "./typed.js";
 export type { WatchEvent, WatchOptions } from "./watch.js";
-export type { Options, WriteOptions } from "./wire.js";
+export type { Limits, Options, WaitOptions, WriteOptions } from "./wire.js";

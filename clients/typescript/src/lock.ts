@@ -1,9 +1,9 @@
 import { uniqueId } from "./bytes.js";
-import { backoff, type Cluster, sleep } from "./cluster.js";
-import { ConditionFailedError, LockedError, LockLostError, UnavailableError } from "./errors.js";
+import { backoff, type Cluster } from "./cluster.js";
+import { aborted, ConditionFailedError, LockedError, LockLostError, UnavailableError } from "./errors.js";
 import { type GuardedKey, type GuardedValue, guardedRequest, guardedValue } from "./guarded.js";
-import { aborted } from "./node.js";
-import { duration, type Request } from "./wire.js";
+import { sleep } from "./runtime.js";
+import type { Request } from "./wire.js";
 
 export interface LockOptions {
   /** How long the lock outlives a holder that has crashed: 15,000 by default, at least 1,000. */
@@ -19,7 +19,7 @@ export interface LockOptions {
 const RENEW_AFTER = 1 / 3;
 const LOST_AFTER = 4 / 5;
 const ATTEMPT = 1 / 8; // several nodes can be asked before the lock is lost
-const LONG_POLL_MS = 2000; // short, so that a waiter soon notices a frozen node
+const ABANDON_MS = 1000; // for finding out whether a failed acquisition has taken the lock
 
 /** The guarded key of a lock, as one holder knows it. */
 class Lease {
@@ -28,11 +28,15 @@ class Lease {
   readonly #holder = uniqueId();
   /** The time before the latest successful write. */
   #written = { monotonic: 0, wall: 0 };
+  /** The latest failed write may have taken effect. */
+  #unanswered = false;
 
   constructor(
     private readonly cluster: Cluster,
     private readonly key: GuardedKey,
     private readonly ttlMs: number,
+    /** Lets the next waiter of this client ask for the lock. */
+    readonly passTurn: () => void,
   ) {}
 
   /** Returns the milliseconds until a share of the TTL is over. The monotonic clock stops while a machine is suspended. */
@@ -40,12 +44,41 @@ class Lease {
     return this.ttlMs * share - Math.max(performance.now() - this.#written.monotonic, Date.now() - this.#written.wall);
   }
 
+  /** Waits for the lock. It asks the cluster at least once. */
+  async acquire(deadline: number, signal: AbortSignal | undefined): Promise<void> {
+    const isFree = ({ text }: GuardedValue) => text === undefined || text === this.#holder;
+    while (!signal?.aborted) {
+      let other = await this.write("PUT");
+      if (!other && this.until(RENEW_AFTER) <= 0) other = await this.write("PUT"); // a failover has used up much of the TTL
+      if (!other) break;
+      this.version = 0n;
+      const left = deadline - performance.now();
+      if (left <= 0) throw new LockedError("another client holds the lock", "locked");
+      await this.cluster.poll(guardedRequest("GET", this.key, { signal }), guardedValue, isFree, left);
+    }
+    if (signal?.aborted) throw aborted(signal, false);
+  }
+
+  /** Removes the value that a failed or aborted acquisition may have left. */
+  async abandon(): Promise<void> {
+    try {
+      if (!this.version && this.#unanswered) await this.write("PUT", ABANDON_MS); // a read could overtake the write
+      if (this.version) await this.write("DELETE");
+    } catch {
+      // The TTL releases the lock.
+    }
+    this.passTurn();
+  }
+
   /** Puts or deletes the key at the known version. It returns what the key has if that fails. */
   async write(method: "PUT" | "DELETE", timeoutMs = Infinity): Promise<GuardedValue | undefined> {
     const deadline = performance.now() + timeoutMs;
     // An acquisition is not hurried: its late copy could take the lock again after the release.
     const attemptMs = this.version ? this.ttlMs * ATTEMPT : Infinity;
-    const call = (request: Request) => this.cluster.call(request, deadline - performance.now(), attemptMs);
+    const call = (request: Request) => {
+      if (this.version) request.queue = "locks";
+      return this.cluster.call(request, deadline, attemptMs);
+    };
     const isPut = method === "PUT";
     for (;;) {
       const request = guardedRequest(method, this.key, { ifVersion: this.version, ttlMs: isPut ? this.ttlMs : undefined });
@@ -56,9 +89,11 @@ class Lease {
         this.#written = began;
         return undefined;
       } catch (error) {
+        this.#unanswered = request.mayBeStored ?? false;
         if (!(error instanceof ConditionFailedError)) throw error;
       }
       const found = guardedValue(await call(guardedRequest("GET", this.key)));
+      this.#unanswered = false;
       const deletedEarlier = !isPut && request.mayBeStored;
       if (found.text !== this.#holder) return deletedEarlier ? undefined : found;
       this.version = found.version; // an attempt without an answer has won
@@ -70,20 +105,14 @@ export async function acquire(cluster: Cluster, key: GuardedKey, options: LockOp
   const { ttlMs = 15_000, waitMs = Infinity, signal } = options;
   if (!(ttlMs >= 1000)) throw new RangeError(`the ttlMs of a lock is ${ttlMs}; it must be at least 1000`);
   const deadline = performance.now() + waitMs;
-  const lease = new Lease(cluster, key, ttlMs);
-  for (;;) {
-    if (signal?.aborted) throw aborted(signal, false);
-    lease.version = 0n;
-    let other = await lease.write("PUT");
-    if (!other && lease.until(RENEW_AFTER) <= 0) other = await lease.write("PUT"); // a failover has used up much of the TTL
-    if (!other) return new Lock(lease);
-    const extraMs = Math.min(deadline - performance.now(), LONG_POLL_MS);
-    if (extraMs <= 0) throw new LockedError("another client holds the lock", "locked");
-    if (!other.version) continue;
-    const query = { db: key.db, wait: duration(extraMs) };
-    const headers = { "If-None-Match": `"${other.version}"` };
-    await cluster.call({ ...guardedRequest("GET", key, { signal }), query, headers, extraMs });
+  const lease = new Lease(cluster, key, ttlMs, await cluster.lockQueues.turn(`${key.db ?? 1}${key.path}`, waitMs, signal));
+  try {
+    await lease.acquire(deadline, signal);
+  } catch (error) {
+    await lease.abandon();
+    throw error;
   }
+  return new Lock(lease);
 }
 
 /** An acquired lock, which renews itself until it is released. */
@@ -119,12 +148,15 @@ export class Lock {
       if (await this.#lease.write("DELETE")) this.#lose();
     } catch (error) {
       if (!this.signal.aborted) throw error;
+    } finally {
+      this.#lease.passTurn();
     }
     this.signal.throwIfAborted();
   }
 
   #lose(cause?: unknown): void {
     this.#lost.abort(new LockLostError("the lock is not held any more", "lock_lost", { cause }));
+    this.#lease.passTurn();
   }
 
   async #renew(): Promise<void> {

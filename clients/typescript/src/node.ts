@@ -1,5 +1,29 @@
-import { DynamoError, UnavailableError } from "./errors.js";
-import { encodeQuery, Reply, type Request } from "./wire.js";
+import { Attempt } from "./attempt.js";
+import { aborted } from "./errors.js";
+import { isNode } from "./runtime.js";
+import type { Head, Transport } from "./transport.js";
+import { fetchTransport } from "./transport-fetch.js";
+import { httpTransport } from "./transport-http.js";
+import { encodeQuery, isFromNode, type Query, Reply, type Request } from "./wire.js";
+
+/** One HTTP request to one node. Without an answer, it has no `status` and no `requestId`. */
+export interface RequestReport {
+  method: string;
+  path: string;
+  node: string;
+  durationMs: number;
+  status: number | undefined;
+  /** As in the node's log. */
+  requestId: string | undefined;
+  error: unknown;
+}
+
+export interface NodeOptions {
+  /** Sends all requests, for example to add a client certificate. It must not retry. */
+  fetch?: typeof fetch;
+  /** Is called after each HTTP request, for logs and traces. */
+  onRequest?: ((report: RequestReport) => void) | undefined;
+}
 
 /** Sends single HTTP requests to one node. */
 export class Node {
@@ -8,93 +32,81 @@ export class Node {
   answered = -Infinity;
   /** performance.now() at which the node did not know the parameter context. */
   refusedContext = -Infinity;
-  readonly #fetch: typeof fetch;
+  readonly transport: Transport;
+  readonly #onRequest: NodeOptions["onRequest"];
   readonly #authorization: string | undefined;
 
-  constructor(address: string, send: typeof fetch, authorization: string | undefined) {
+  constructor(address: string, authorization: string | undefined, options: NodeOptions) {
     this.url = new URL(address.includes("://") ? address : `http://${address}${/:\d+\/?$/.test(address) ? "" : ":7171"}`);
     if (!/^https?:$/.test(this.url.protocol) || this.url.href !== `${this.url.origin}/`) {
       throw new TypeError("an address must look like host:7171 or https://host:7171");
     }
     const isPrivate = this.url.protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(this.url.hostname);
     if (authorization && !isPrivate) throw new TypeError("a secret is sent to other machines only with TLS; use https://");
-    this.#fetch = (url, init) => send(url, init); // browsers refuse to run fetch as a method of another object
+    this.transport = isNode && !options.fetch ? httpTransport(this.url) : fetchTransport(this.url, options.fetch ?? fetch);
+    this.#onRequest = options.onRequest;
     this.#authorization = authorization;
   }
 
-  async exchange(request: Request, silenceMs: number): Promise<Reply> {
-    const reply = await collect(await this.open(request, silenceMs));
-    this.answered = performance.now();
-    return reply;
-  }
-
-  /** Sends a request, which fails if the node is silent for too long. The caller must iterate over the parts. */
-  async open(request: Request, silenceMs: number): Promise<Stream> {
-    const headers = new Headers();
-    for (const [name, value] of Object.entries({ ...request.headers, Authorization: this.#authorization })) {
-      if (value) headers.set(name, value);
+  /** Sends a request, and throws unless a node reports success. */
+  async exchange(request: Request, silenceMs: number, query = request.query): Promise<Reply> {
+    const began = performance.now();
+    const attempt = this.#begin(request, query, silenceMs);
+    let head: Head | undefined;
+    let failure: unknown;
+    try {
+      head = await attempt.head();
+      const reply = new Reply(head, await attempt.readAll());
+      this.answered = performance.now();
+      if (!reply.isSuccess && !(request.missingOk && reply.isMissing)) throw reply.error();
+      return reply;
+    } catch (error) {
+      failure = error;
+      throw error;
+    } finally {
+      attempt.end();
+      this.#report(request, began, head, failure);
     }
-    const url = `${this.url.origin}${request.path}?${encodeQuery(request.query ?? {})}`;
-    const controller = new AbortController();
-    const abort = () => controller.abort();
-    const limited = async <T>(step: () => Promise<T>): Promise<T> => {
-      const timer = setTimeout(abort, silenceMs);
-      request.signal?.addEventListener("abort", abort);
-      try {
-        request.signal?.throwIfAborted();
-        return await step();
-      } catch (cause) {
-        throw request.signal?.aborted ? aborted(request.signal, true) : this.#failure(cause, controller.signal.aborted);
-      } finally {
-        clearTimeout(timer);
-        request.signal?.removeEventListener("abort", abort);
-      }
-    };
-    const body = (request.body ?? null) as BodyInit | null;
-    // Without no-store, a browser lets a request wait for others with the same URL.
-    const init: RequestInit = { method: request.method, headers, body, signal: controller.signal, cache: "no-store" };
-    const response = await limited(() => this.#fetch(url, init));
-    async function* parts() {
-      const reader = response.body?.getReader();
-      try {
-        while (reader) {
-          const { done, value } = await limited(() => reader.read());
-          if (done) return;
-          yield value;
-        }
-      } finally {
-        reader?.cancel().catch(() => {}); // it only repeats the error of a read
-      }
+  }
+
+  /** Sends a request, and yields the parts of a node's successful answer as they arrive. */
+  async *stream(request: Request, silenceMs: number): AsyncGenerator<Uint8Array, void> {
+    const began = performance.now();
+    const attempt = this.#begin(request, request.query, silenceMs);
+    let head: Head | undefined;
+    let failure: unknown;
+    try {
+      head = await attempt.head();
+      if (head.status !== 200 || !isFromNode(head)) throw new Reply(head, await attempt.readAll()).error();
+      for (let part = await attempt.read(); part; part = await attempt.read()) yield part;
+    } catch (error) {
+      failure = error;
+      throw error;
+    } finally {
+      attempt.end();
+      this.#report(request, began, head, failure);
     }
-    return { response, parts: parts() };
   }
 
-  #failure(cause: unknown, timedOut: boolean): DynamoError {
-    // Node.js says why fetch has failed. Browsers do not, so there each request may have been sent.
-    const detail = (cause as { cause?: { code?: string; syscall?: string; message?: string } } | undefined)?.cause;
-    const unsent = detail?.code === "ECONNREFUSED" || ["connect", "getaddrinfo"].includes(detail?.syscall ?? "");
-    const message = `${this.url.host}: ${timedOut ? "timed out" : detail?.message || detail?.code || cause}`;
-    return new UnavailableError(message, timedOut ? "timeout" : "network", { mayBeStored: !unsent, cause });
+  #begin(request: Request, query: Query | undefined, silenceMs: number): Attempt {
+    const { method, path, body, signal } = request;
+    if (signal?.aborted) throw aborted(signal, false);
+    const headers: Record<string, string> = this.#authorization ? { Authorization: this.#authorization } : {};
+    for (const name in request.headers) {
+      if (request.headers[name]) headers[name] = request.headers[name];
+    }
+    const target = path + encodeQuery(query);
+    return new Attempt(this.transport, { method, target, headers, body }, this.url.host, silenceMs, signal);
   }
-}
 
-export interface Stream {
-  response: Response;
-  parts: AsyncIterable<Uint8Array>;
-}
-
-export async function collect({ response, parts }: Stream): Promise<Reply> {
-  const all = [];
-  for await (const part of parts) all.push(part);
-  const body = new Uint8Array(all.reduce((size, part) => size + part.length, 0));
-  let at = 0;
-  for (const part of all) {
-    body.set(part, at);
-    at += part.length;
+  #report({ method, path }: Request, began: number, head: Head | undefined, error: unknown): void {
+    if (!this.#onRequest) return;
+    const durationMs = performance.now() - began;
+    const requestId = head?.header("dynamo-request-id");
+    try {
+      this.#onRequest({ method, path, node: this.url.host, durationMs, status: head?.status, requestId, error });
+    } catch (cause) {
+      console.error("dynamo-kv: onRequest has failed:", cause); // it must not hide the outcome of a write
+    }
   }
-  return new Reply(response.status, response.headers, body);
-}
-
-export function aborted(signal: AbortSignal, mayBeStored: boolean): DynamoError {
-  return new DynamoError("the request was aborted", "aborted", { mayBeStored, cause: signal.reason });
 }

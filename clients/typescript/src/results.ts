@@ -1,4 +1,5 @@
 import { fromBase64, nameFromBase64, toBytes, toText } from "./bytes.js";
+import type { Reply } from "./wire.js";
 
 export interface ValueJson {
   data?: string;
@@ -22,7 +23,7 @@ export interface RowJson extends ContentJson {
   omitted?: boolean;
 }
 
-/** The values of a key, newest first. A write with `context` replaces all of them. */
+/** The values of a key, newest first. A write with `context` replaces all of them; the context "" covers no value. */
 export class Result {
   constructor(
     readonly siblings: Uint8Array[],
@@ -54,12 +55,19 @@ export class Row extends Result {
   readonly omitted: boolean;
 
   constructor(json: RowJson) {
-    super(siblingsOf(json.values), json.context);
+    super(siblingsOf(json.values), json.context ?? "");
     this.key = json.row ?? nameFromBase64(json.row_base64 ?? "");
     this.members = membersOf(json);
     this.fields = fieldsOf(json);
     this.omitted = json.omitted ?? false;
   }
+}
+
+/** Converts the answer to a single get. */
+export function resultOf(reply: Reply): Result {
+  const context = reply.context ?? "";
+  if (reply.status === 300) return new Result(siblingsOf(reply.json<{ siblings: ValueJson[] }>().siblings), context);
+  return new Result(reply.status === 404 ? [] : [reply.body], context);
 }
 
 export function siblingsOf(values: ValueJson[] = []): Uint8Array[] {

@@ -1,10 +1,12 @@
-import { type Item, runBatch } from "./batch.js";
-import { type Data, percentEncode, toBase64, toBytes, uniqueId } from "./bytes.js";
+import { check, type None, READ, WRITE } from "./arguments.js";
+import type { Batcher } from "./batcher.js";
+import { type Data, percentEncode, snapshot, toBytes, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
-import { BatchError } from "./errors.js";
-import { Result, siblingsOf, type ValueJson } from "./results.js";
+import { BatchError, DynamoError } from "./errors.js";
+import { type Operation, singleRequest } from "./operation.js";
+import { type Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf } from "./typed.js";
-import { isDots, type Options, pathOf, queryOf, type Request, type WriteOptions } from "./wire.js";
+import { duration, type Options, pathOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 export interface GetOptions extends Options {
   /** A context. The result is at least that recent. */
@@ -22,38 +24,57 @@ export interface PutOptions extends DeleteOptions, WriteOptions {
   overwrite?: boolean;
 }
 
+const GET = ["seen", ...READ];
+const DELETE = ["context", "overwrite", "idempotencyKey", ...READ];
+const PUT = ["ttlMs", "expires", ...DELETE];
+
 const SESSION_KEYS = 2000; // about as many as a session of the Go client has
 
 /** The operations that ordinary keys and the rows of a collection share. */
 export class Store {
+  protected readonly cluster: Cluster;
+
   constructor(
-    protected readonly cluster: Cluster,
+    protected readonly batcher: Batcher,
     /** The latest contexts of a session, with the least recently used key first. */
     protected readonly contexts: Map<string, string> | undefined,
     private readonly collectionName?: Data,
-  ) {}
+  ) {
+    this.cluster = batcher.cluster;
+  }
 
-  async get(key: Data, options: GetOptions = {}): Promise<Result> {
-    const seen = options.seen ?? this.#seen(key);
-    if (this.#needsBatch(key)) return this.#single({ key, json: { op: "get", seen } }, options);
-    const reply = await this.cluster.call({
-      ...this.#request("GET", key, options),
-      headers: { "Dynamo-Seen": seen },
-      missingOk: true,
-    });
-    if (this.#seen(key) === seen) this.#remember(key, reply.context); // otherwise the read may have missed a write
-    if (reply.status === 300) return new Result(siblingsOf(reply.json<{ siblings: ValueJson[] }>().siblings), reply.context);
-    return new Result(reply.status === 404 ? [] : [reply.body], reply.context);
+  async get(key: Data, options: GetOptions = {}, ...extra: None): Promise<Result> {
+    check("get", extra, options, GET);
+    const read = this.#readOf(key, options.seen);
+    return this.#remember(read, await this.batcher.one(read, this.#rowsPath, options));
+  }
+
+  /** Returns the key's state as soon as it meets a condition, or undefined when `waitMs` is over. */
+  async waitFor(
+    key: Data,
+    condition: (state: Result) => unknown,
+    options: Options & WaitOptions = {},
+    ...extra: None
+  ): Promise<Result | undefined> {
+    check("waitFor", extra, options, ["waitMs", ...READ]);
+    const read = this.#readOf(key);
+    const result = await this.cluster.poll(singleRequest(read, this.#rowsPath, options), resultOf, condition, options.waitMs);
+    return result && this.#remember(read, result);
   }
 
   /** Stores a value, and returns its context. Without `context` or `overwrite`, it adds a sibling. */
-  async put(key: Data, value: Data, options: PutOptions = {}): Promise<string | undefined> {
-    return this.#write(key, toBytes(value), options);
+  async put(key: Data, value: Data, options: PutOptions = {}, ...extra: None): Promise<string | undefined> {
+    check("put", extra, options, PUT);
+    const write = writeOf(key, snapshot(value), options);
+    return this.#remember(write, await this.batcher.one(write, this.#rowsPath, options)).context;
   }
 
   /** Deletes the values that `context` covers. Without a context, it deletes all values. */
-  async delete(key: Data, options: DeleteOptions = {}): Promise<string | undefined> {
-    return this.#write(key, undefined, { ...options, overwrite: !options.context });
+  async delete(key: Data, options: DeleteOptions = {}, ...extra: None): Promise<string | undefined> {
+    check("delete", extra, options, DELETE);
+    const write = writeOf(key, undefined, { ...options, overwrite: !options.context });
+    if (options.context === "") return ""; // of a read that has found nothing
+    return this.#remember(write, await this.batcher.one(write, this.#rowsPath, options)).context;
   }
 
   /** Replaces all siblings with the result of `change`. A concurrent write stays as a sibling. */
@@ -61,49 +82,63 @@ export class Store {
     key: Data,
     change: (old: Result) => Data | Promise<Data>,
     options: WriteOptions = {},
+    ...extra: None
   ): Promise<string | undefined> {
-    const old = await this.get(key, { r: options.r, quorum: options.quorum, signal: options.signal });
+    check("update", extra, options, ["idempotencyKey", ...WRITE]);
+    const { r, quorum, signal, timeoutMs } = options;
+    const old = await this.get(key, { r, quorum, signal, timeoutMs });
     return this.put(key, await change(old), { ...options, context: old.context });
   }
 
   /** Reads any number of keys in batches, and returns the results in order. It throws the first error. */
-  async getMany(keys: Iterable<Data>, options: Options = {}): Promise<Result[]> {
-    const items = listOf(keys).map((key): Item => ({ key, json: { op: "get", seen: this.#seen(key) } }));
-    await this.#batch(items, options);
-    const results = [];
-    for (const item of items) {
-      const responseWasFull = item.error?.code === "too_large";
-      results.push(responseWasFull ? await this.get(item.key, options) : resultOf(item));
-    }
-    return results;
+  async getMany(keys: Iterable<Data>, options: Options = {}, ...extra: None): Promise<Result[]> {
+    check("getMany", extra, options, READ);
+    const reads = listOf(keys).map((key) => this.#readOf(key));
+    return (await this.#many(reads, options)).map((outcome) => {
+      if (outcome.status === "rejected") throw outcome.reason;
+      return outcome.value;
+    });
   }
 
   /** Stores any number of values in batches. This is no transaction; see BatchError. */
-  async putMany(values: Entries, options: WriteOptions & { overwrite?: boolean } = {}): Promise<void> {
-    const items = entriesOf(values).map(([key, value]) => writeItem(key, toBytes(value), options));
-    await this.#writeMany(items, options);
+  async putMany(values: Entries, options: WriteOptions & { overwrite?: boolean } = {}, ...extra: None): Promise<void> {
+    check("putMany", extra, options, ["overwrite", "idempotencyKey", ...WRITE]);
+    const entries = entriesOf(values);
+    const keys = entries.map(([key]) => key);
+    const writes = entries.map(([key, value]) => writeOf(key, snapshot(value), options));
+    throwFailures(keys, await this.#many(writes, options));
   }
 
   /** Deletes any number of keys in batches. This is no transaction; see BatchError. */
-  async deleteMany(keys: Iterable<Data>, options: Options = {}): Promise<void> {
-    const items = listOf(keys).map((key) => writeItem(key, undefined, { overwrite: true }));
-    await this.#writeMany(items, options);
+  async deleteMany(keys: Iterable<Data>, options: Options = {}, ...extra: None): Promise<void> {
+    check("deleteMany", extra, options, ["overwrite", ...READ]);
+    const listed = listOf(keys);
+    const writes = listed.map((key) => writeOf(key, undefined, { overwrite: true }));
+    throwFailures(listed, await this.#many(writes, options));
   }
 
-  counter(key: Data): Counter {
+  counter(key: Data, ...extra: None): Counter {
+    check("counter(key)", extra);
     return new Counter(this.cluster, ...this.#locate("counters", key));
   }
 
-  set(key: Data): DynamoSet {
+  set(key: Data, ...extra: None): DynamoSet {
+    check("set(key), which returns a set of members; to store a value, use put", extra);
     return new DynamoSet(this.cluster, ...this.#locate("sets", key));
   }
 
-  map(key: Data): DynamoMap {
+  map(key: Data, ...extra: None): DynamoMap {
+    check("map(key)", extra);
     return new DynamoMap(this.cluster, ...this.#locate("maps", key));
   }
 
-  expiry(key: Data): Expiry {
+  expiry(key: Data, ...extra: None): Expiry {
+    check("expiry(key)", extra);
     return new Expiry(this.cluster, ...this.#locate("ttl", key));
+  }
+
+  get #rowsPath(): string | undefined {
+    return this.collectionName === undefined ? undefined : pathOf("rows", this.collectionName);
   }
 
   #locate(route: string, key: Data): [path: string, row: Data | undefined] {
@@ -112,86 +147,61 @@ export class Store {
       : [pathOf(route, this.collectionName), toBytes(key)];
   }
 
-  #request(method: Request["method"], key: Data, options: PutOptions): Request {
-    const [path, row] = this.#locate(this.collectionName === undefined ? "kv" : "rows", key);
-    return {
-      method,
-      path,
-      query: { ...queryOf(options), row, overwrite: options.overwrite || undefined },
-      signal: options.signal,
-    };
+  #readOf(key: Data, seen?: string): Operation {
+    return { op: "get", key: snapshot(key), seen: seen || this.contexts?.get(this.#id(key)), mayBeStored: false };
   }
 
-  async #write(key: Data, body: Uint8Array | undefined, options: PutOptions): Promise<string | undefined> {
-    if (this.#needsBatch(key)) return (await this.#single(writeItem(key, body, options), options)).context;
-    const headers = { "Dynamo-Context": options.context, "Idempotency-Key": options.idempotencyKey || uniqueId() };
-    const { context } = await this.cluster.call({ ...this.#request(body ? "PUT" : "DELETE", key, options), headers, body });
-    this.#remember(key, context);
-    return context;
-  }
-
-  #needsBatch(key: Data): boolean {
-    return this.collectionName === undefined && isDots(key);
-  }
-
-  async #single(item: Item, options: Options): Promise<Result> {
-    await this.#batch([item], options);
-    return resultOf(item);
-  }
-
-  async #writeMany(items: Item[], options: Options): Promise<void> {
-    await this.#batch(items, options);
-    const errors = new Map(items.flatMap(({ key, error }) => (error ? [[key, error] as const] : [])));
-    const [first] = errors.values();
-    if (!first) return;
-    const message = `${errors.size} of ${items.length} writes have failed; the first: ${first.message}`;
-    const mayBeStored = items.some((item) => item.error?.mayBeStored);
-    throw Object.assign(new BatchError(message, first.code, { mayBeStored }), { errors });
-  }
-
-  async #batch(items: Item[], { r, w, quorum, signal }: Options): Promise<void> {
-    const name = this.collectionName;
-    for (const { key, json } of items) json[name === undefined ? "key_base64" : "row_base64"] = toBase64(key);
-    const path = name === undefined ? "/v1/batch" : pathOf("rows", name);
-    await runBatch(this.cluster, { method: "POST", path, query: { r, w, quorum }, signal }, items);
-    for (const { key, json, result, error } of items) {
-      const mayMissWrite = json.op === "get" && this.#seen(key) !== json.seen;
-      if (!error && !mayMissWrite) this.#remember(key, result?.context);
+  async #many(operations: Operation[], options: Options): Promise<PromiseSettledResult<Result>[]> {
+    const outcomes = await this.batcher.many(operations, this.#rowsPath, options);
+    for (const [i, operation] of operations.entries()) {
+      if (outcomes[i]?.status === "fulfilled") this.#remember(operation, outcomes[i].value);
     }
+    return outcomes;
   }
 
   #id(key: Data): string {
     return `${percentEncode(this.collectionName ?? "")}/${percentEncode(key)}`;
   }
 
-  #seen(key: Data): string | undefined {
-    return this.contexts?.get(this.#id(key));
-  }
-
-  #remember(key: Data, context: string | undefined): void {
-    if (!this.contexts || !context) return;
+  /** Keeps the context of a result in the session, and returns the result. */
+  #remember({ op, key, seen }: Operation, result: Result): Result {
+    if (!this.contexts || !result.context) return result;
     const id = this.#id(key);
+    const mayMissWrite = op === "get" && this.contexts.get(id) !== seen;
+    if (mayMissWrite) return result;
     this.contexts.delete(id);
-    this.contexts.set(id, context);
+    this.contexts.set(id, result.context);
     const [oldest] = this.contexts.keys();
     if (oldest && this.contexts.size > SESSION_KEYS) this.contexts.delete(oldest);
+    return result;
   }
 }
 
-function writeItem(key: Data, value: Uint8Array | undefined, options: PutOptions): Item {
-  const { ttl, expires } = queryOf(options);
-  const shared = {
-    context: options.context,
-    overwrite: options.overwrite,
-    idempotency_key: options.idempotencyKey || uniqueId(),
-  };
+function writeOf(key: Data, value: Data | undefined, options: PutOptions): Operation {
   return {
-    key,
-    json: value ? { op: "put", value_base64: toBase64(value), ttl, expires, ...shared } : { op: "delete", ...shared },
+    op: value === undefined ? "delete" : "put",
+    key: snapshot(key),
+    value,
+    context: options.context || undefined,
+    overwrite: options.overwrite || undefined,
+    ttl: duration(options.ttlMs),
+    expires: options.expires?.toISOString(),
+    idempotencyKey: options.idempotencyKey || uniqueId(),
+    mayBeStored: false,
   };
 }
 
-function resultOf({ result, error }: Item): Result {
-  if (error) throw error;
-  return new Result(siblingsOf(result?.values), result?.context);
+function throwFailures(keys: Data[], outcomes: PromiseSettledResult<Result>[]): void {
+  const errors = new Map<Data, DynamoError>();
+  for (const [i, key] of keys.entries()) {
+    const outcome = outcomes[i];
+    if (outcome?.status !== "rejected") continue;
+    if (!(outcome.reason instanceof DynamoError)) throw outcome.reason;
+    errors.set(key, outcome.reason);
+  }
+  const [first] = errors.values();
+  if (!first) return;
+  const message = `${errors.size} of ${keys.length} writes have failed; the first: ${first.message}`;
+  const mayBeStored = [...errors.values()].some((error) => error.mayBeStored);
+  throw Object.assign(new BatchError(message, first.code, { mayBeStored }), { errors });
 }

@@ -1,13 +1,17 @@
+import { check, type None, READ, WRITE } from "./arguments.js";
 import { type Data, toBase64, toText, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { type ContentJson, fieldsOf, membersOf } from "./results.js";
-import { type Options, queryOf, type Reply, type Request, type WriteOptions } from "./wire.js";
+import { type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
 
 /** Pairs of a name and a value: an object, a Map or an array. */
 export type Entries = Record<string, Data> | Iterable<readonly [Data, Data]>;
 
 export function entriesOf(entries: Entries): (readonly [Data, Data])[] {
-  return Symbol.iterator in entries ? [...(entries as Iterable<readonly [Data, Data]>)] : Object.entries(entries);
+  const pairs = Symbol.iterator in entries ? [...(entries as Iterable<readonly [Data, Data]>)] : Object.entries(entries);
+  if (pairs.some((pair) => !Array.isArray(pair) || pair.length !== 2))
+    throw new TypeError("each entry must be a pair of a name and a value");
+  return pairs;
 }
 
 export function listOf(names: Data | Iterable<Data>): Data[] {
@@ -23,16 +27,17 @@ class Handle {
 
   protected call(method: Request["method"], options: WriteOptions = {}, more: Partial<Request> = {}): Promise<Reply> {
     // The context of a set or map can outgrow the header limits of Node.js and of proxies.
-    const query = { ...queryOf(options), row: this.row, context: false };
+    const request = requestOf(method, this.path, options, { row: this.row, context: false });
     // An increment needs this header too: browsers resend a request to the same node if a reused connection breaks.
     const headers = method === "GET" ? {} : { "Idempotency-Key": uniqueId() };
-    return this.cluster.call({ method, path: this.path, query, headers, signal: options.signal, ...more });
+    return this.cluster.call({ ...request, headers, ...more });
   }
 }
 
 class Typed extends Handle {
   /** Deletes the whole key. */
-  async delete(options?: Options): Promise<void> {
+  async delete(options?: Options, ...extra: None): Promise<void> {
+    check("delete", extra, options, READ);
     await this.call("DELETE", options);
   }
 
@@ -53,59 +58,70 @@ class Typed extends Handle {
 /** An integer of 64 bits whose concurrent increments all count. Results beyond 2^53 are rounded. */
 export class Counter extends Typed {
   /** Returns the new number. Do not retry after an error with `mayBeStored`. */
-  async add(amount: number | bigint = 1, options?: WriteOptions): Promise<number> {
+  async add(amount: number | bigint = 1, options?: WriteOptions, ...extra: None): Promise<number> {
+    check("add", extra, options, WRITE);
     return this.increment(`{"add":${BigInt(amount)}}`, options);
   }
 
   /** Returns the number, which is 0 for a missing key. */
-  async get(options?: Options): Promise<number> {
+  async get(options?: Options, ...extra: None): Promise<number> {
+    check("get", extra, options, READ);
     return (await this.read(options)).value ?? 0;
   }
 }
 
 /** A set in which an addition wins over a concurrent removal. */
 export class DynamoSet extends Typed {
-  add(members: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+  async add(members: Data | Iterable<Data>, options?: WriteOptions, ...extra: None): Promise<void> {
+    check("add", extra, options, WRITE);
     return this.change("add_base64", members, options);
   }
 
-  remove(members: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+  async remove(members: Data | Iterable<Data>, options?: WriteOptions, ...extra: None): Promise<void> {
+    check("remove", extra, options, WRITE);
     return this.change("remove_base64", members, options);
   }
 
-  async get(options?: Options): Promise<Set<string>> {
+  async get(options?: Options, ...extra: None): Promise<Set<string>> {
+    check("get", extra, options, READ);
     return membersOf(await this.read(options));
   }
 }
 
 /** A map whose fields merge independently. */
 export class DynamoMap extends Typed {
-  put(field: Data, value: Data, options?: WriteOptions): Promise<void> {
+  async put(field: Data, value: Data, options?: WriteOptions, ...extra: None): Promise<void> {
+    check("put", extra, options, WRITE);
     return this.update([[field, value]], options);
   }
 
   /** Puts several fields in one step. */
-  async update(fields: Entries, options?: WriteOptions): Promise<void> {
+  async update(fields: Entries, options?: WriteOptions, ...extra: None): Promise<void> {
+    check("update", extra, options, WRITE);
     const encoded = entriesOf(fields).map((pair) => pair.map(toBase64));
     if (encoded.length > 0)
       await this.call("POST", options, { body: JSON.stringify({ put_base64: Object.fromEntries(encoded) }) });
   }
 
   /** Returns the field's new number. Do not retry after an error with `mayBeStored`. */
-  async add(field: Data, amount: number | bigint = 1, options?: WriteOptions): Promise<number> {
+  async add(field: Data, amount: number | bigint = 1, options?: WriteOptions, ...extra: None): Promise<number> {
+    check("add", extra, options, WRITE);
     return this.increment(`{"add_base64":{"${toBase64(field)}":${BigInt(amount)}}}`, options);
   }
 
-  remove(fields: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+  async remove(fields: Data | Iterable<Data>, options?: WriteOptions, ...extra: None): Promise<void> {
+    check("remove", extra, options, WRITE);
     return this.change("remove_base64", fields, options);
   }
 
-  async get(options?: Options): Promise<Map<string, Uint8Array>> {
+  async get(options?: Options, ...extra: None): Promise<Map<string, Uint8Array>> {
+    check("get", extra, options, READ);
     return fieldsOf(await this.read(options));
   }
 
   /** Returns all fields, with their values decoded from UTF-8. */
-  async texts(options?: Options): Promise<Record<string, string>> {
+  async texts(options?: Options, ...extra: None): Promise<Record<string, string>> {
+    check("texts", extra, options, READ);
     return Object.fromEntries(Array.from(await this.get(options), ([name, value]) => [name, toText(value)]));
   }
 }
@@ -113,16 +129,19 @@ export class DynamoMap extends Typed {
 /** The TTL of a key of any type. All methods throw NotFoundError for a missing key. */
 export class Expiry extends Handle {
   /** Returns the milliseconds until the key expires, or undefined if it never does. */
-  async get(options?: Options): Promise<number | undefined> {
+  async get(options?: Options, ...extra: None): Promise<number | undefined> {
+    check("get", extra, options, READ);
     return (await this.call("GET", options)).json<{ ttl_ms?: number }>().ttl_ms;
   }
 
   /** Lets the key expire after some milliseconds, or at a time. */
-  async set(when: number | Date, options?: Options): Promise<void> {
+  async set(when: number | Date, options?: Options, ...extra: None): Promise<void> {
+    check("set", extra, options, READ);
     await this.call("PUT", typeof when === "number" ? { ...options, ttlMs: when } : { ...options, expires: when });
   }
 
-  async remove(options?: Options): Promise<void> {
+  async remove(options?: Options, ...extra: None): Promise<void> {
+    check("remove", extra, options, READ);
     await this.call("DELETE", options);
   }
 }

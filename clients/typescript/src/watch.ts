@@ -1,8 +1,9 @@
 import type { Data } from "./bytes.js";
-import { backoff, type Cluster, sleep } from "./cluster.js";
+import { backoff, type Cluster } from "./cluster.js";
 import { type DynamoError, type ErrorJson, errorOf, UnavailableError } from "./errors.js";
-import { collect, type Node } from "./node.js";
+import type { Node } from "./node.js";
 import { Row, type RowJson } from "./results.js";
+import { onAbort, sleep } from "./runtime.js";
 import type { Request } from "./wire.js";
 
 export interface WatchOptions {
@@ -48,8 +49,25 @@ const SILENCE_MS = 12_000; // nodes send an event every 5 s
 const STAY_STEP_MS = 2000; // a watch stays this much longer at a node that is cut off, after each move in vain
 const MAX_STAY_MS = 30_000;
 
-/** Follows a collection. It also leaves a node whose replica is cut off from most others. */
-export async function* watch(cluster: Cluster, path: string, options: WatchOptions): AsyncGenerator<WatchEvent, void> {
+/** Follows a collection until the caller stops reading, or its signal or `closing` is aborted. */
+export async function* watch(
+  cluster: Cluster,
+  path: string,
+  options: WatchOptions,
+  closing: AbortSignal,
+): AsyncGenerator<WatchEvent, void> {
+  if (closing.aborted || options.signal?.aborted) return;
+  const ending = new AbortController();
+  const listeners = [closing, options.signal].map((signal) => onAbort(signal, () => ending.abort()));
+  try {
+    yield* follow(cluster, path, { ...options, signal: ending.signal });
+  } finally {
+    for (const stopListening of listeners) stopListening?.();
+  }
+}
+
+/** Yields the events of one node after another. It also leaves a node whose replica is cut off from most others. */
+async function* follow(cluster: Cluster, path: string, options: WatchOptions): AsyncGenerator<WatchEvent, void> {
   const { prefix, quorum, r, signal } = options;
   let cursor = options.cursor;
   let progress: true | undefined = true; // nodes of release 0.4 refuse it
@@ -92,11 +110,9 @@ export async function* watch(cluster: Cluster, path: string, options: WatchOptio
 }
 
 async function* events(node: Node, request: Request): AsyncGenerator<WatchEvent, void> {
-  const stream = await node.open(request, SILENCE_MS);
-  if (stream.response.status !== 200) throw (await collect(stream)).error();
   const decoder = new TextDecoder();
   let rest = "";
-  for await (const part of stream.parts) {
+  for await (const part of node.stream(request, SILENCE_MS)) {
     const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) {

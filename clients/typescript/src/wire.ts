@@ -1,13 +1,25 @@
 import { type Data, percentEncode, toText } from "./bytes.js";
-import { type DynamoError, type ErrorJson, errorOf, InvalidRequestError } from "./errors.js";
+import { DynamoError, type ErrorJson, errorOf, InvalidRequestError, UnavailableError } from "./errors.js";
+import type { Head } from "./transport.js";
+
+/** What ends a request early. */
+export interface Limits {
+  /** Ends the request with the code "aborted". */
+  signal?: AbortSignal | undefined;
+  /** Replaces the client's time limit. */
+  timeoutMs?: number | undefined;
+}
+
+export interface WaitOptions extends Limits {
+  /** Limits the wait for a change. */
+  waitMs?: number | undefined;
+}
 
 /** The options of each request. The nodes' settings are the defaults. */
-export interface Options {
+export interface Options extends Limits {
   r?: number | undefined;
   w?: number | undefined;
   quorum?: "sloppy" | "strict" | "local" | "each" | undefined;
-  /** Ends the request with the code "aborted". */
-  signal?: AbortSignal | undefined;
 }
 
 export interface WriteOptions extends Options {
@@ -17,13 +29,14 @@ export interface WriteOptions extends Options {
 
 export type Query = Record<string, Data | number | bigint | boolean | undefined>;
 
-export interface Request {
+export interface Request extends Limits {
   method: "GET" | "PUT" | "POST" | "DELETE";
   path: string;
   query?: Query;
   headers?: Record<string, string | undefined>;
   body?: Data | undefined;
-  signal?: AbortSignal | undefined;
+  /** Where the request waits for its turn; by default with all other requests. */
+  queue?: "locks" | "none";
   /** The request must not be retried after the outcome unknown. */
   once?: boolean;
   /** not_found is a reply, not an error. */
@@ -36,19 +49,39 @@ export interface Request {
   mayBeStored?: boolean;
 }
 
+/** Reports whether a node has answered, and not a proxy or another server. */
+export function isFromNode(head: Head): boolean {
+  return Boolean(head.header("dynamo-request-id") ?? head.header("dynamo-context"));
+}
+
 export class Reply {
   constructor(
-    readonly status: number,
-    readonly headers: Headers,
+    private readonly head: Head,
     readonly body: Uint8Array,
   ) {}
 
+  get status(): number {
+    return this.head.status;
+  }
+
+  get isSuccess(): boolean {
+    return isFromNode(this.head) && (this.status <= 300 || this.status === 304);
+  }
+
+  get isMissing(): boolean {
+    return this.#nodeError()?.code === "not_found";
+  }
+
   get context(): string | undefined {
-    return this.headers.get("Dynamo-Context") ?? undefined;
+    return this.head.header("dynamo-context");
+  }
+
+  get etag(): string | undefined {
+    return this.head.header("etag");
   }
 
   get version(): bigint {
-    return BigInt(String(this.headers.get("ETag")).replace(/^W\/|"/g, ""));
+    return BigInt(String(this.etag).replace(/^W\/|"/g, ""));
   }
 
   json<T>(): T {
@@ -56,14 +89,21 @@ export class Reply {
   }
 
   error(): DynamoError {
+    const { status } = this;
+    const json = this.#nodeError();
+    if (typeof json?.code === "string") return errorOf(json, status);
+    const sender = isFromNode(this.head) ? "" : " from a server that is not a node";
+    const Kind = status < 400 || [502, 503, 504].includes(status) ? UnavailableError : DynamoError;
+    const refused = status >= 400 && status < 500; // otherwise a proxy may have passed the request on
+    return new Kind(`HTTP status ${status}${sender}: ${toText(this.body.subarray(0, 200))}`, "http", { mayBeStored: !refused });
+  }
+
+  #nodeError(): ErrorJson | undefined {
     try {
-      const { error } = this.json<{ error: ErrorJson }>();
-      if (typeof error.code === "string") return errorOf(error, this.status);
+      return isFromNode(this.head) ? this.json<{ error?: ErrorJson }>().error : undefined;
     } catch {
-      // A proxy has answered, and may have passed the request on.
+      return undefined; // a proxy has replaced the body
     }
-    const message = `HTTP status ${this.status}: ${toText(this.body.subarray(0, 200))}`;
-    return errorOf({ code: "http", message, outcome: this.status >= 500 ? "unknown" : "not_written" }, this.status);
   }
 }
 
@@ -73,8 +113,7 @@ export function isDots(name: Data): boolean {
 }
 
 export function pathOf(route: string, name: Data): string {
-  if (isDots(name))
-    throw new InvalidRequestError('with fetch, only plain values and rows can be named "." or ".."', "invalid_request");
+  if (isDots(name)) throw new InvalidRequestError('only plain values and rows can be named "." or ".."', "invalid_request");
   return `/v1/${route}/${percentEncode(name)}`;
 }
 
@@ -82,13 +121,19 @@ export function duration(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
 }
 
-export function queryOf(options: WriteOptions): Query {
-  if ("ttl" in options) throw new TypeError("the option ttl is unknown; use ttlMs");
-  const { r, w, quorum, ttlMs, expires } = options;
-  return { r, w, quorum, ttl: duration(ttlMs), expires: expires?.toISOString() };
+/** Returns a request with the caller's options, and with further parameters. */
+export function requestOf(method: Request["method"], path: string, options: WriteOptions, more?: Query): Request {
+  const { r, w, quorum, ttlMs, expires, signal, timeoutMs } = options;
+  const query = { r, w, quorum, ttl: duration(ttlMs), expires: expires?.toISOString(), ...more };
+  return { method, path, query, signal, timeoutMs };
 }
 
-export function encodeQuery(query: Query): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined);
-  return given.map(([name, value]) => `${name}=${percentEncode(typeof value === "object" ? value : String(value))}`).join("&");
+export function encodeQuery(query: Query | undefined): string {
+  let text = "";
+  for (const name in query) {
+    const value = query[name];
+    if (value !== undefined)
+      text += `${text ? "&" : "?"}${name}=${percentEncode(typeof value === "object" ? value : String(value))}`;
+  }
+  return text;
 }

@@ -1,0 +1,58 @@
+import { type Data, toBase64 } from "./bytes.js";
+import { type Options, pathOf, type Query, type Request } from "./wire.js";
+
+/** A get, put or delete, which can be sent alone or in a batch. Its key and value are results of `snapshot`. */
+export interface Operation {
+  op: "get" | "put" | "delete";
+  key: Data;
+  value?: Data | undefined;
+  seen?: string | undefined;
+  context?: string | undefined;
+  overwrite?: boolean | undefined;
+  ttl?: string | undefined;
+  expires?: string | undefined;
+  idempotencyKey?: string;
+  /** An attempt had the outcome unknown. */
+  mayBeStored: boolean;
+}
+
+const METHODS = { get: "GET", put: "PUT", delete: "DELETE" } as const;
+
+/** Returns the request for one operation. `rowsPath` is the path of its collection, if it has one. */
+export function singleRequest(
+  operation: Operation,
+  rowsPath: string | undefined,
+  { r, w, quorum, signal, timeoutMs }: Options,
+): Request {
+  const { op, key, value, seen, context, overwrite, ttl, expires, idempotencyKey, mayBeStored } = operation;
+  return {
+    method: METHODS[op],
+    path: rowsPath ?? pathOf("kv", key),
+    query: { r, w, quorum, row: rowsPath && key, overwrite, ttl, expires },
+    headers: { "Dynamo-Seen": seen, "Dynamo-Context": context, "Idempotency-Key": idempotencyKey },
+    body: value,
+    missingOk: op === "get",
+    signal,
+    timeoutMs,
+    mayBeStored,
+  };
+}
+
+/** Returns an operation as an element of a batch. */
+export function batchJson(operation: Operation, isRow: boolean): Query {
+  const { op, key, value, seen, context, overwrite, ttl, expires, idempotencyKey } = operation;
+  const json: Query = { op, seen, context, overwrite, ttl, expires, idempotency_key: idempotencyKey };
+  setData(json, isRow ? "row" : "key", key);
+  if (value !== undefined) setData(json, "value", value);
+  return json;
+}
+
+function setData(json: Query, name: string, data: Data): void {
+  if (typeof data === "string") json[name] = data;
+  else json[`${name}_base64`] = toBase64(data);
+}
+
+/** Returns an upper bound for the bytes of an operation's data in a batch. JSON needs up to six for a character. */
+export function sizeOf({ key, value = "", seen, context }: Operation): number {
+  return 6 * key.length + (typeof value === "string" ? 6 : 2) * value.length + (seen ?? context ?? "").length;
+}
