@@ -1,0 +1,1 @@
+"""A session engine and a cache backend for Django."""

@@ -1,0 +1,94 @@
+"""A cache backend for Django."""
+
+import pickle
+from collections.abc import Iterable
+from typing import Any
+
+from asgiref.sync import sync_to_async
+from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
+
+from ._clients import client_for
+from ._keys import GuardedKeys, OrdinaryKeys
+
+
+def _encode(value: object) -> bytes:
+    """Stores an integer as text, which nodes can increment."""
+    return str(value).encode() if type(value) is int else pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
+
+
+def _decode(data: bytes) -> Any:
+    return pickle.loads(data) if data.startswith(pickle.PROTO) else int(data)  # noqa: S301  # as Django does
+
+
+def _is_over(ttl: float | None) -> bool:
+    return ttl is not None and ttl <= 0
+
+
+class DynamoCache(BaseCache):
+    """Uses guarded keys, because programs lock with `add`. The option `guarded` turns that off."""
+
+    def __init__(self, location: str | Iterable[str], params: dict[str, Any]) -> None:
+        super().__init__(params)
+        options = dict(params.get("OPTIONS", {}))
+        self._prefix: str = options.pop("prefix", "django/cache/")
+        if not self._prefix:
+            raise ValueError("the prefix must not be empty, because clear() deletes all keys that have it")
+        kind = GuardedKeys if options.pop("guarded", True) else OrdinaryKeys
+        self._keys = kind(client_for(location, options))
+
+    def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
+        return self.get_many([key], version).get(key, default)
+
+    def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
+        names = {self._name(key, version): key for key in keys}
+        return {names[name]: _decode(data) for name, data in self._keys.get(names).items() if data}
+
+    def set(
+        self, key: Any, value: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None
+    ) -> None:
+        self.set_many({key: value}, timeout, version)
+
+    def set_many(
+        self, data: dict[Any, Any], timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None
+    ) -> list[Any]:
+        if _is_over(ttl := self._ttl(timeout)):
+            self.delete_many(data, version)
+        else:
+            self._keys.put({self._name(key, version): _encode(value) for key, value in data.items()}, ttl)
+        return []
+
+    def add(
+        self, key: Any, value: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None
+    ) -> bool:
+        if _is_over(ttl := self._ttl(timeout)):
+            return not self.has_key(key, version)
+        return self._keys.add(self._name(key, version), _encode(value), ttl)
+
+    def touch(self, key: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
+        if _is_over(ttl := self._ttl(timeout)):
+            return self.delete(key, version)
+        return self._keys.touch(self._name(key, version), ttl)
+
+    def incr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
+        if not isinstance(delta, int):
+            raise TypeError(f"delta is {delta!r}; it must be an integer")
+        number = self._keys.increment(self._name(key, version), delta)
+        if number is None:
+            raise ValueError(f"the key {key!r} is not in the cache")
+        return number
+
+    async def aincr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
+        """Replaces Django's method, which reads and then writes, and so loses concurrent increments."""
+        return await sync_to_async(self.incr)(key, delta, version)
+
+    def delete(self, key: Any, version: int | None = None) -> bool:
+        return self._keys.delete(self._name(key, version))
+
+    def clear(self) -> None:
+        self._keys.clear(self._prefix)
+
+    def _name(self, key: Any, version: int | None) -> str:
+        return self._prefix + self.make_and_validate_key(key, version)
+
+    def _ttl(self, timeout: float | None) -> float | None:
+        return self.default_timeout if timeout is DEFAULT_TIMEOUT else timeout

@@ -1,0 +1,70 @@
+"""A storage for the library limits. Importing this module registers the scheme dynamo://."""
+
+import time
+from contextlib import suppress
+from typing import Any
+
+from limits.storage import Storage
+
+from . import Client, DynamoError, NotFoundError, UnavailableError
+
+
+class DynamoStorage(Storage):
+    """Keeps a counter for each fixed window. Further options are those of Client."""
+
+    STORAGE_SCHEME = ["dynamo"]  # noqa: RUF012  # as the base class declares it
+
+    def __init__(
+        self, uri: str, wrap_exceptions: bool = False, prefix: str = "limits/", **options: Any
+    ) -> None:
+        super().__init__(uri, wrap_exceptions=wrap_exceptions)
+        if not prefix:
+            raise ValueError("the prefix must not be empty, because reset() deletes all keys that have it")
+        self._client = Client(uri.removeprefix("dynamo://"), **options)
+        self._prefix = prefix
+
+    @property
+    def base_exceptions(self) -> type[Exception]:
+        return DynamoError
+
+    def incr(self, key: str, expiry: int, amount: int = 1) -> int:
+        counter = self._client.counter(self._prefix + key)
+        try:
+            count = counter.add(amount)
+        except UnavailableError as error:
+            if not error.may_be_stored:
+                raise
+            count = max(counter.get(), amount)  # a retry could count the hit twice
+        # Each hit checks the TTL, so the window also ends if the first hit has failed halfway.
+        with suppress(NotFoundError):
+            window = self._client.expiry(self._prefix + key)
+            if window.get() is None:
+                window.set(expiry)
+        return count
+
+    def get(self, key: str) -> int:
+        count = self._client.counter(self._prefix + key).get()
+        # A window begins with its TTL. Otherwise a test before each hit could refuse it for ever.
+        return count if count and self._seconds_left(key) else 0
+
+    def get_expiry(self, key: str) -> float:
+        return time.time() + self._seconds_left(key)
+
+    def check(self) -> bool:
+        with suppress(DynamoError):
+            self._client.ping()
+            return True
+        return False
+
+    def clear(self, key: str) -> None:
+        self._client.delete(self._prefix + key)
+
+    def reset(self) -> int:
+        keys = set(self._client.keys(self._prefix))
+        self._client.delete_many(keys)
+        return len(keys)
+
+    def _seconds_left(self, key: str) -> float:
+        with suppress(NotFoundError):
+            return self._client.expiry(self._prefix + key).get() or 0
+        return 0
