@@ -24,7 +24,7 @@ var (
 	dynamo  = flag.String("clients.program", "../../bin/dynamo", "the program of the nodes, which may be an earlier release")
 )
 
-// installed is a folder outside the repository, with the installed packages and the drivers.
+// installed is a folder outside the repository, with the installed packages and the drivers. Its parent has the frameworks.
 var installed string
 
 const install = `
@@ -32,18 +32,31 @@ const install = `
 python3 -m pip install --quiet --disable-pip-version-check --no-index --target site ./*.whl
 echo '{}' >package.json
 npm install --offline --no-audit --no-fund ./*.tgz
-cp "$0"/python/test/*.py "$0"/typescript/test/*.mjs .`
+cp "$0"/python/test/*.py "$0"/typescript/test/*.[cm]js .
+ln -s "$0"/python/.frameworks ../frameworks
+ln -s "$0"/python/.sources ../sources
+ln -s "$0"/typescript/test/node_modules ..`
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	code := 1
-	if err := prepare(context.Background()); err != nil {
+	code, err := runInstalled(context.Background(), m)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-	} else {
-		code = m.Run()
 	}
-	_ = os.RemoveAll(installed) // it is a temporary folder
 	os.Exit(code)
+}
+
+func runInstalled(ctx context.Context, m *testing.M) (code int, err error) {
+	parent, err := os.MkdirTemp("", "dynamo-clients-")
+	if err != nil {
+		return 1, err
+	}
+	defer func() { _ = os.RemoveAll(parent) }() // it is a temporary folder
+	installed = filepath.Join(parent, "app")
+	if err := prepare(ctx); err != nil {
+		return 1, err
+	}
+	return m.Run(), nil
 }
 
 func prepare(ctx context.Context) error {
@@ -54,7 +67,7 @@ func prepare(ctx context.Context) error {
 	if *dynamo, err = filepath.Abs(*dynamo); err != nil {
 		return err
 	}
-	if installed, err = os.MkdirTemp("", "dynamo-clients-"); err != nil {
+	if err := os.Mkdir(installed, 0o700); err != nil {
 		return err
 	}
 	_, err = program.Output(command(ctx, "sh", "-ec", install, sources))
@@ -77,12 +90,20 @@ func runCase(t *testing.T, c *cluster, lines []string) {
 	for name := range strings.SplitSeq(*clients, ",") {
 		drivers = append(drivers, startDriver(t, c, name))
 	}
+	runLines(t, c, drivers, append([]string{"connect"}, lines...))
+}
+
+func runLines(t *testing.T, c *cluster, drivers []driver, lines []string) {
 	var loads []*load
-	for _, line := range append([]string{"connect"}, lines...) {
+	for _, line := range lines {
 		fault, isFault := strings.CutPrefix(line, "! ")
 		fault, underLoad := strings.CutSuffix(fault, " under load")
 		switch {
 		case line == "" || line[0] == '#':
+		case line == "! replicate":
+			must(t, soon(t.Context(), func() error { return c.replicate(t.Context()) }))
+		case line == "! notice":
+			must(t, soon(t.Context(), func() error { return c.noticesCut(t.Context()) }))
 		case underLoad:
 			loads = runLoads(t, c, drivers, fault)
 		case isFault:
@@ -145,8 +166,25 @@ func (c *cluster) runExample(t *testing.T, name, code string) string {
 // The clients' own tests cover answers that real nodes do not give on demand.
 func TestScriptedAnswers(t *testing.T) {
 	t.Parallel()
-	run(t, "python3", "-m", "unittest", "test_answers")
+	run(t, "python3", "-m", "unittest", "test_answers", "test_connections")
 	run(t, "node", "answers.test.mjs")
+	run(t, "node", "connections.test.mjs")
+}
+
+// Further tests of the clients need nodes, but have no counterpart in Go.
+func TestWithNodes(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, false)
+	c.run(t, "python3", "-m", "unittest", "test_locks", "test_fork", "test_adapters")
+	c.run(t, "node", "nodes.test.mjs")
+	c.run(t, "node", "adapters.test.mjs")
+	c.run(t, "../node_modules/.bin/jest", "--cacheDirectory", t.TempDir(), "require.test.cjs")
+}
+
+// run runs a program that finds the nodes in the variable DYNAMO_ADDR.
+func (c *cluster) run(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, append([]string{"env", "DYNAMO_ADDR=" + strings.Join(c.Addrs, ",")}, args...)...)
 }
 
 // each calls f for all elements at once.

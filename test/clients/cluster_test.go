@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -26,6 +27,8 @@ type settings struct {
 	CA     string   `json:"ca,omitempty"`
 	User   string   `json:"user,omitempty"`
 	Secret string   `json:"secret,omitempty"`
+	// Stranger is the address of a web server that is no node.
+	Stranger string `json:"stranger"`
 }
 
 // cluster has the nodes of a case, and the web server from which drivers get their commands.
@@ -39,7 +42,7 @@ type cluster struct {
 	routes  *http.ServeMux
 }
 
-func startCluster(t *testing.T, withUsers bool) *cluster {
+func startCluster(t *testing.T, withUsers bool, flags ...string) *cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -47,9 +50,13 @@ func startCluster(t *testing.T, withUsers bool) *cluster {
 	c.routes.Handle("/", http.FileServer(http.Dir(installed)))
 	c.web = httptest.NewServer(c.routes)
 	t.Cleanup(c.web.Close)
+	c.routes.HandleFunc("/v1/kv/page", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<h1>Please log in</h1>") })
+	c.routes.Handle("/v1/kv/redirect", http.RedirectHandler("/v1/kv/page", http.StatusSeeOther))
+	c.Stranger = c.web.Listener.Addr().String()
 	c.network = proxy.New(t, c.losesAnswer)
 	// The long peer timeout keeps a busy machine from looking like another fault.
 	shared := []string{"--engine", "memory", "--partitions", "8", "--cors-origins", c.web.URL, "--peer-timeout", "2s", "--request-timeout", "10s"}
+	shared = append(shared, flags...)
 	authority := tlstest.NewAuthority(t)
 	users := filepath.Join(t.TempDir(), "users.txt")
 	if withUsers {

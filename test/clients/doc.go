@@ -3,4 +3,6 @@
 //
 // Each client has a driver, which executes the commands of the table: go_test.go, and the folders test in /clients. Run
 // the tests on Linux with `make clients-check`, and in Chromium with `make clients-browser`.
+//
+// A second table, testdata/shops.txt, visits web applications that use the adapters for frameworks.
 package clients

@@ -115,7 +115,7 @@ func startDriver(t *testing.T, c *cluster, name string) driver {
 func command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = installed
-	cmd.Env = append(procs.Environment(), "PYTHONPATH=site", "DYNAMO_PROFILE=off")
+	cmd.Env = append(procs.Environment(), "PYTHONPATH=site:../frameworks", "DYNAMO_PROFILE=off")
 	return cmd
 }
 

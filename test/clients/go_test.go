@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/url"
 	"slices"
 	"strconv"
@@ -52,7 +53,7 @@ func describe(err error) string {
 	for sentinel, name := range map[error]string{
 		client.ErrWrongType: "WrongType", client.ErrNotNumber: "WrongType", client.ErrKeyNotFound: "NotFound",
 		client.ErrTooLarge: "InvalidRequest", client.ErrConditionFailed: "ConditionFailed", client.ErrForbidden: "Access",
-		client.ErrLocked: "Locked", client.ErrLockLost: "LockLost",
+		client.ErrInvalidRequest: "InvalidRequest", client.ErrLocked: "Locked", client.ErrLockLost: "LockLost",
 	} {
 		if errors.Is(err, sentinel) {
 			kind = name
@@ -96,6 +97,33 @@ func pairs(fields map[string][]byte) string {
 	}
 	slices.Sort(all)
 	return strings.Join(all, ",")
+}
+
+func names(list iter.Seq2[string, error]) (string, error) {
+	var all []string
+	for name, err := range list {
+		if err != nil {
+			return "", err
+		}
+		all = append(all, name)
+	}
+	slices.Sort(all)
+	return strings.Join(all, ","), nil
+}
+
+func pages(ctx context.Context, rows *client.Collection, limit int) (string, error) {
+	var all []string
+	for cursor := ""; all == nil || cursor != ""; {
+		var keys []string
+		for row, err := range rows.Range(ctx, client.Range{Limit: limit}, client.WithCursor(&cursor)) {
+			if err != nil {
+				return "", err
+			}
+			keys = append(keys, row.Key)
+		}
+		all = append(all, strings.Join(keys, ","))
+	}
+	return strings.Join(all, " "), nil
 }
 
 func valuesOf(result *client.GetResult, err error) (string, error) {
@@ -154,14 +182,14 @@ func (g *goDriver) execute(ctx context.Context, op, key string, args []string) (
 	case "fill":
 		return g.fill(ctx, key, number(args[0]), number(args[1]))
 	case "keys":
-		var all []string
-		for found, err := range g.db.Keys(ctx, key) {
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, found)
-		}
-		return strings.Join(all, ","), nil
+		return names(g.db.Keys(ctx, key))
+	case "gkeys":
+		return names(g.db.GuardedKeys(ctx, key))
+	case "collections":
+		return names(g.db.Collections(ctx, key))
+	case "close":
+		g.db.Close()
+		return "ok", nil
 	}
 	return g.executeTyped(ctx, op, key, args)
 }
@@ -214,6 +242,12 @@ func (g *goDriver) executeRows(ctx context.Context, op, key string, args []strin
 			all = append(all, row.Key+"="+string(row.Values[0].Data))
 		}
 		return strings.Join(all, ","), nil
+	case "pages":
+		return pages(ctx, rows, number(args[0]))
+	case "rcount":
+		return rows.Count(ctx, client.Range{From: args[0]})
+	case "rclear":
+		return rows.DeleteRange(ctx, client.Range{From: args[0]})
 	case "watch":
 		var running sync.WaitGroup
 		running.Go(func() { g.watch(rows) }) //nolint:contextcheck // the watch outlives the step
@@ -257,7 +291,7 @@ func (g *goDriver) executeGuarded(ctx context.Context, op, key string, args []st
 	case "lost":
 		return g.locks[key].Context().Err() != nil, nil
 	}
-	return nil, fmt.Errorf("the command %s is unknown", op)
+	return g.executeScenario(ctx, op, key, args[0])
 }
 
 func (g *goDriver) fill(ctx context.Context, prefix string, count, size int) (total int, err error) {
@@ -284,6 +318,8 @@ func (g *goDriver) watch(collection *client.Collection) {
 	rows := map[string][]byte{}
 	for event, err := range collection.Watch(g.t.Context(), "") {
 		switch {
+		case errors.Is(err, client.ErrClosed):
+			g.watched.Store("ended")
 		case err != nil:
 			g.watched.Store(describe(err))
 		case event.Kind == client.EventReset:

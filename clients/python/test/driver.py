@@ -7,10 +7,13 @@ import ssl
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from threading import Thread
 from typing import Any
 from urllib.parse import unquote
 from urllib.request import ProxyHandler, build_opener
+
+import scenarios
 
 import dynamo_kv.asyncio
 from dynamo_kv import Current, Deleted, DynamoError, Reset, Row
@@ -42,10 +45,32 @@ def pairs(fields: dict[str, Any]) -> str:
     return ",".join(sorted(f"{name}={text(value)}" for name, value in fields.items()))
 
 
+def pages(collection: Any, limit: int, cursor: str | None = None) -> Iterator[str]:
+    page = wait(collection.page(limit, cursor=cursor))
+    yield ",".join(row.key for row in page.rows)
+    if page.cursor:
+        yield from pages(collection, limit, page.cursor)
+
+
+def after_put(value: str, put: Callable[[str], object]) -> Callable[[Any], bool]:
+    """Returns a condition that waits for a value. Its first call begins to put that value."""
+    writer = Thread(target=lambda: wait(put(value)))
+
+    def condition(state: Any) -> bool:
+        if not writer.ident:
+            writer.start()
+        return text(state.value) == value
+
+    return condition
+
+
 class Driver:
     def __init__(self, module: Any, settings: dict[str, Any]) -> None:
         self.module = module
+        self.stranger = settings.pop("stranger")
         self.settings = settings
+        self.scenarios = scenarios.Threads if module is dynamo_kv else scenarios.Tasks
+        self.client: Any = None
         self.db: Any = None
         self.locks: dict[str, Any] = {}
         self.watched = ""
@@ -72,6 +97,12 @@ class Driver:
             "gdelete": lambda: db.guarded(key).delete(),
             "trylock": lambda: wait(db.lock(key, wait=0).acquire()).release(),
             "unlock": lambda: self.locks[key].release(),
+            "close": lambda: self.client.close(),
+            "consume": lambda: self.consume(key, a),
+            "slip": lambda: db.put(key, "x", if_version=0),
+            "stranger": lambda: self.module.Client(self.stranger, timeout=1).put(key, "x"),
+            "crowd": lambda: self.scenarios.crowd(db, key, int(a)),
+            "interrupt": lambda: self.scenarios.interrupt(db, key),
         }
         questions: dict[str, Callable[[], object]] = {
             "get": lambda: text(b",".join(sorted(wait(db.get(key)).siblings)) or None),
@@ -95,6 +126,14 @@ class Driver:
             "cas": lambda: db.guarded(key).put(a, if_version=int(b)),
             "lock": lambda: self.lock(key, int(a)),
             "lost": lambda: json.dumps(self.locks[key].lost.is_set()),
+            "gkeys": lambda: ",".join(each(db.guarded_keys(key))),
+            "collections": lambda: ",".join(sorted(each(db.collections(key)))),
+            "pages": lambda: " ".join(pages(db.collection(key), int(a))),
+            "rcount": lambda: db.collection(key).count(start=a or None),
+            "rclear": lambda: db.collection(key).delete_range(start=a or None),
+            "wait": lambda: text(wait(db.wait_for(key, after_put(a, partial(db.put, key)))).value),
+            "gwait": lambda: text(wait(db.guarded(key).wait_for(after_put(a, db.guarded(key).put))).value),
+            "flood": lambda: self.scenarios.flood(db, key, int(a)),
         }
         answer = wait((actions | questions)[op]())
         return "ok" if op in actions else answer
@@ -103,13 +142,19 @@ class Driver:
         options = {**self.settings, "timeout": timeout, "shuffle": False}
         if "ca" in options:
             options["tls"] = ssl.create_default_context(cafile=options.pop("ca"))
-        self.db = self.module.Client(options.pop("addrs"), **options).session()
+        self.client = self.module.Client(options.pop("addrs"), **options)
+        self.db = self.client.session()
 
     def fill(self, values: dict[str, bytes]) -> int:
         wait(self.db.put_many(values, overwrite=True))
         results = wait(self.db.get_many(values))
         wait(self.db.delete_many(values))
         return sum(len(result.value) for result in results.values())
+
+    def consume(self, key: str, value: str) -> None:
+        read = wait(self.db.get(key))
+        wait(self.db.put(key, value))
+        wait(self.db.delete(key, context=read.context))
 
     def lock(self, key: str, ttl: int) -> object:
         self.locks[key] = wait(self.db.lock(key, ttl=ttl).acquire())
@@ -127,6 +172,7 @@ class Driver:
                     rows.pop(event.key, None)
                 case Current():
                     self.watched = pairs(rows)
+        self.watched = "ended"
 
 
 def main(url: str, name: str) -> None:

@@ -1,11 +1,13 @@
 // Executes the commands of test/clients/testdata/cases.txt, in Node.js or in a browser.
 
 import { Client, toBytes } from "dynamo-kv";
+import * as scenarios from "./scenarios.mjs";
 
 const url = globalThis.process?.argv[2] ?? "commands";
-const { addrs, ca, user, secret } = await (await fetch(url)).json();
+const { addrs, ca, user, secret, stranger } = await (await fetch(url)).json();
 const addresses = addrs.map((addr) => (ca ? `https://${addr}` : addr));
 const locks = new Map();
+let client;
 let db;
 let watched = "";
 
@@ -29,11 +31,13 @@ async function watch(collection) {
     if (event.type === "deleted") rows.delete(event.key);
     if (event.type === "current") watched = pairs(rows);
   }
+  watched = "ended";
 }
 
 const actions = {
   connect(seconds = 15) {
-    db = new Client(addresses, { user, secret, timeoutMs: seconds * 1000, shuffle: false }).session();
+    client = new Client(addresses, { user, secret, timeoutMs: seconds * 1000, shuffle: false });
+    db = client.session();
   },
   put: (key, value, ttl) => db.put(key, value, { overwrite: true, ttlMs: ttl && ttl * 1000 }),
   sibling: (key, value) => db.put(key, value),
@@ -52,6 +56,12 @@ const actions = {
   gdelete: (key) => db.guarded(key).delete(),
   trylock: (key) => db.withLock(key, (lock) => lock.check(), { waitMs: 0 }),
   unlock: (key) => locks.get(key).release(),
+  close: () => client.close(),
+  consume: (key, value) => scenarios.consume(db, key, value),
+  slip: (key) => db.put(key, "x", { ifVersion: 0n }),
+  stranger: (key) => new Client(stranger, { timeoutMs: 1000 }).put(key, "x"),
+  crowd: (key, n) => scenarios.crowd(db, key, Number(n)),
+  interrupt: (key) => scenarios.interrupt(db, key),
 };
 
 const questions = {
@@ -85,6 +95,14 @@ const questions = {
   cas: (key, value, version) => db.guarded(key).put(value, { ifVersion: BigInt(version) }),
   lock: async (key, ttl) => locks.set(key, await db.lock(key, { ttlMs: ttl * 1000 })).get(key).token,
   lost: (key) => locks.get(key).signal.aborted,
+  gkeys: (prefix) => all(db.guardedKeys(prefix)),
+  collections: async (prefix) => (await all(db.collections(prefix))).sort(),
+  pages: (key, n) => scenarios.pages(db.collection(key), Number(n)),
+  rcount: (key, from) => db.collection(key).count({ from }),
+  rclear: (key, from) => db.collection(key).deleteRange({ from }),
+  wait: (key, value) => scenarios.wait(db, key, value),
+  gwait: (key, value) => scenarios.waitGuarded(db.guarded(key), value),
+  flood: (key, n) => scenarios.flood(db, key, Number(n)),
 };
 
 for (let answer = "ready"; ; ) {

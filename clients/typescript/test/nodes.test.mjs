@@ -1,0 +1,57 @@
+// Tests of batches, locks and waiting with real nodes.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Client, toBytes } from "dynamo-kv";
+import { addresses, patient } from "./nodes.mjs";
+
+const db = new Client(addresses, patient);
+const ttlMs = 3_600_000;
+
+test("a batch preserves all bytes", async () => {
+  const values = ["", '\ufeff\0é😀"', "\udcff", Uint8Array.of(), Uint8Array.of(0, 255)];
+  const keys = ["..", "bytes/😀'", "bytes/\udcff", "bytes/ +", Uint8Array.of(254)];
+  for (const store of [db, db.collection("bytes")]) {
+    await Promise.all(keys.map((key, i) => store.put(key, values[i], { overwrite: true })));
+    const together = await Promise.all(keys.map((key) => store.get(key)));
+    for (const [i, key] of keys.entries()) {
+      assert.deepEqual(together[i].value, toBytes(values[i]));
+      assert.deepEqual((await store.get(key)).value, toBytes(values[i]));
+    }
+  }
+});
+
+test("a put takes its value at the time of the call", async ({ name }) => {
+  const buffer = Buffer.from("old");
+  const putting = db.put(name, buffer);
+  buffer.write("new");
+  await putting;
+  assert.equal((await db.get(name)).text, "old");
+});
+
+test("the context of a missing key in a batch covers nothing", async ({ name }) => {
+  const [{ context }] = await db.getMany([name, "other"]);
+  await db.put(name, "new");
+  await db.delete(name, { context });
+  assert.equal((await db.get(name)).text, "new");
+});
+
+test("waiters of one client need two requests each", async ({ name }) => {
+  let requests = 0;
+  const counting = new Client(addresses, { ...patient, onRequest: () => requests++ });
+  await Promise.all(Array.from({ length: 40 }, () => counting.withLock(name, () => {}, { ttlMs })));
+  assert.ok(requests < 120, `${requests} requests`); // 80, and the retries of a busy machine
+});
+
+test("a lost lock does not block the queue", async ({ name }) => {
+  const lost = await db.lock(name, { ttlMs: 1000 });
+  await db.guarded(name).delete();
+  await db.withLock(name, () => assert.rejects(lost.release(), { name: "LockLostError" }), { ttlMs });
+});
+
+test("a wait ends without a change", async ({ name }) => {
+  assert.equal(await db.waitFor(name, ({ value }) => value, { waitMs: 50 }), undefined);
+  assert.equal(await db.guarded(name).waitFor(({ value }) => value, { waitMs: 50 }), undefined);
+});
+
+test("a healthy cluster answers a ping", () => assert.doesNotReject(db.ping({ guarded: true })));
