@@ -71,7 +71,8 @@ type Lock struct {
 }
 
 // Lock waits until the key is missing, and takes it as a lock. The value names this host and process. The caller must call
-// [Lock.Unlock]. Waiters are not served in order, and a holder that locks the key again waits for itself.
+// [Lock.Unlock]. The waiters of one client or node queue in its process, but there is no order between clients. A holder
+// that locks the key again waits for itself.
 //
 // [WithTTL] says for how long the lock outlives a holder that has crashed: at least [MinLockTTL], and by default
 // [DefaultLockTTL]. The lock survives an outage of almost half this time.
@@ -93,16 +94,33 @@ func (g *Guarded) lock(ctx context.Context, wait bool, options []Option, now fun
 	if err != nil {
 		return nil, &Error{Op: opLock, Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: err.Error()}
 	}
+	key := box.Content(g.guardedBox).Key
+	passTurn, hasTurn := func() {}, true
+	if wait {
+		passTurn, hasTurn = key.AwaitTurn(ctx, c.options.DatabaseOrNone())
+	}
+	if !hasTurn {
+		return nil, waitEnded(ctx, &Error{Op: opLock, Kind: ErrLocked, Detail: "another caller in this process holds it or waits for it"})
+	}
 	sent, err := c.acquire(ctx, wait, now)
 	if err != nil {
+		passTurn()
 		return nil, err
 	}
 	l := &Lock{claim: c, token: c.version, ttl: c.options.Lifetime.TTL, now: now, renewed: sent}
 	held, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	l.ctx, l.end = lockContext{held, l}, end
-	l.unlock = sync.OnceValue(func() error { return l.release(held) })
+	l.unlock = sync.OnceValue(func() error {
+		defer passTurn()
+		return l.release(held)
+	})
 	l.running.Go(func() { l.renew(held, sent) })
-	l.running.Go(func() { l.watch(box.Content(g.guardedBox).Key.Closed()) })
+	l.running.Go(func() {
+		l.watch(key.Closed())
+		if errors.Is(context.Cause(held), ErrLockLost) {
+			passTurn()
+		}
+	})
 	return l, nil
 }
 

@@ -30,7 +30,8 @@ type fault struct {
 
 // register is a guarded key in memory, whose requests can fail.
 type register struct {
-	closed chan struct{}
+	closed   chan struct{}
+	requests atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	value   request.State
@@ -43,6 +44,7 @@ type register struct {
 func (r *register) Closed() <-chan struct{} { return r.closed }
 
 func (r *register) Send(ctx context.Context, q *calls.Request) (calls.Result, error) {
+	r.requests.Add(1)
 	f, result, err := r.execute(q)
 	select {
 	case <-time.After(f.delay):
@@ -281,4 +283,40 @@ func TestRefusedOptionsOfLocks(t *testing.T) {
 		_, err := guardedKey(new(scripted)).Lock(t.Context(), option)
 		wantKind(t, err, store.ErrInvalidRequest)
 	}
+}
+
+func TestWaitersOfOneClientQueue(t *testing.T) {
+	withRegister(t, func(t *testing.T, r *register, key *store.Guarded) {
+		const waiters = 40
+		r.fail(fault{delay: 10 * time.Millisecond})
+		var running sync.WaitGroup
+		for range waiters {
+			running.Go(func() {
+				l, err := key.Lock(t.Context())
+				if err == nil {
+					err = l.Unlock()
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		running.Wait()
+		if got := r.requests.Load(); got != 2*waiters {
+			t.Errorf("%d waiters have sent %d requests; want two each", waiters, got)
+		}
+	})
+}
+
+func TestLostLockDoesNotBlockTheQueue(t *testing.T) {
+	withRegister(t, func(t *testing.T, _ *register, key *store.Guarded) {
+		lost := mustLock(t, key)
+		if _, err := key.Delete(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := mustLock(t, key).Unlock(); err != nil {
+			t.Error(err)
+		}
+		wantKind(t, lost.Unlock(), store.ErrLockLost)
+	})
 }

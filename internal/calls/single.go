@@ -147,4 +147,8 @@ func (k *guardedKey) Do(ctx context.Context, q *Request) (*State, error) {
 	return r.State, err
 }
 
+func (k *guardedKey) AwaitTurn(ctx context.Context, database uint8) (pass func(), ok bool) {
+	return k.store.locks.await(ctx, lockName{database, k.key})
+}
+
 func (k *guardedKey) Closed() <-chan struct{} { return k.store.sender.Closed() }

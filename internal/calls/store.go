@@ -56,11 +56,15 @@ type Store struct {
 	timeout  time.Duration // of a request without WithTimeout
 	attempt  time.Duration // after which the sender sends a request or a message again
 	requests sync.Pool     // of *Request
+	locks    lockQueues
 }
 
 // New returns the calls for a sender.
 func New(sender Sender, timeout, attempt time.Duration) *Store {
-	return &Store{sender: sender, timeout: timeout, attempt: attempt, requests: sync.Pool{New: func() any { return new(Request) }}}
+	return &Store{
+		sender: sender, timeout: timeout, attempt: attempt, requests: sync.Pool{New: func() any { return new(Request) }},
+		locks: lockQueues{queues: map[lockName]*lockQueue{}},
+	}
 }
 
 // newRequest returns a request, which the caller must recycle.

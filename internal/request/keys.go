@@ -29,6 +29,9 @@ type GuardedKey[Request any] interface {
 	// Do checks and executes a request. A get of a key that does not exist is a success. After an error the state is nil, except
 	// that a lost condition with Guarded.Present may return what the key has.
 	Do(ctx context.Context, q *Request) (*State, error)
+	// AwaitTurn waits behind the other callers of this node or client that want the key as a lock. ok is false if ctx has ended
+	// first. Otherwise the caller must call pass, which is idempotent.
+	AwaitTurn(ctx context.Context, database uint8) (pass func(), ok bool)
 	// Closed returns a channel that is closed when the node has stopped or the client is closed.
 	Closed() <-chan struct{}
 }

@@ -114,13 +114,14 @@ func TestVirtualClientAvoidsIsolatedOwner(t *testing.T) {
 
 func TestLockHasOneHolder(t *testing.T) {
 	t.Parallel()
-	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, _ *dynamo.Node) {
+	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, node *dynamo.Node) {
 		var holders atomic.Int32
 		var highest atomic.Uint64
 		var all sync.WaitGroup
-		for range 8 {
+		for i := range 8 {
+			waiter := []store.GuardedStore{s, node}[i%2] // those of one client would only meet in its queue
 			all.Go(func() {
-				lock, err := s.Guarded("lock", store.WithTTL(time.Hour), store.WithDatabase(2)).Lock(t.Context())
+				lock, err := waiter.Guarded("lock", store.WithTTL(time.Hour), store.WithDatabase(2)).Lock(t.Context())
 				if err != nil {
 					t.Error(err)
 					return
