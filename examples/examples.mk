@@ -8,42 +8,34 @@ EXAMPLES_NPM := npm ci --prefix examples/javascript --ignore-scripts --no-audit 
 WITH_CLUSTER := $(GO) run ./examples/internal/withcluster bin/dynamo
 
 .PHONY: example
-example: ## run an example with a temporary cluster, or with the one at REDIS_URL: make example NAME=python/sessions
+example: ## run an example with a temporary cluster, or with the one at DYNAMO_ADDR: make example NAME=python/sessions
 	@$(if $(EXAMPLE),,$(error NAME must be one of: $(EXAMPLES)))
-	@$(if $(REDIS_URL)$(wildcard bin/dynamo),,echo "== build bin/dynamo; the first build takes minutes" >&2)
-	@$(MAKE) --silent --no-print-directory $(if $(REDIS_URL),,build) examples/$(EXAMPLE)/run
+	@$(if $(DYNAMO_ADDR)$(wildcard bin/dynamo),,echo "== build bin/dynamo; the first build takes minutes" >&2)
+	@$(MAKE) --silent --no-print-directory $(if $(DYNAMO_ADDR),,build) examples/$(EXAMPLE)/run
 
-examples/python/%/run: examples/python/.client/installed
-	@PYTHONPATH=examples/python/.client $(WITH_CLUSTER) python3 $(@D)/main.py
+examples/python/%/run:
+	@PYTHONPATH=clients/python $(WITH_CLUSTER) python3 $(@D)/main.py
 
-examples/javascript/%/run: examples/javascript/node_modules/redis/package.json
+examples/javascript/%/run: examples/javascript/node_modules clients/typescript/dist/index.js
 	@$(WITH_CLUSTER) node $(@D)/main.js
 
 .PHONY: examples-check
-examples-check: examples/python/.client/installed examples/python/.tools/installed examples/javascript/node_modules/typescript/package.json
+examples-check: examples/python/.tools/installed
 examples-check: ## run the examples in Python and JavaScript, compare their output, check their types and lint them; test the shell scripts
 	@$(GO) test -tags long,curl -count=1 ./examples/ratelimit ./examples/sessions -run 'OverHTTP$$'
 	@set -e; for name in $(EXAMPLES); do \
 		echo "== example $$name"; \
-		output=$$($(MAKE) --silent --no-print-directory example NAME=$$name REDIS_URL=); \
+		output=$$($(MAKE) --silent --no-print-directory example NAME=$$name DYNAMO_ADDR=); \
 		echo "$$output" | diff -u examples/testdata/$${name#*/}.txt -; \
 	done
 	@cd examples/python && .tools/bin/ruff check --no-cache */main.py && .tools/bin/ruff format --no-cache --diff */main.py
-	@cd examples/python && PYTHONPATH=.tools:.client python3 -m mypy --cache-dir .tools/cache */main.py
+	@cd examples/python && PYTHONPATH=.tools:../../clients/python python3 -m mypy --cache-dir .tools/cache */main.py
 	@cd examples/javascript && npm run --silent check
-
-examples/python/.client/installed: examples/python/requirements.txt
-	@echo "== install the Redis client for Python in $(@D)" >&2
-	@rm -rf $(@D) && $(EXAMPLES_PIP) --target $(@D) --requirement $< >&2 && touch $@
 
 examples/python/.tools/installed: examples/python/requirements-dev.txt
 	@echo "== install mypy and ruff in $(@D)" >&2
 	@rm -rf $(@D) && $(EXAMPLES_PIP) --target $(@D) --requirement $< >&2 && touch $@
 
-examples/javascript/node_modules/redis/package.json: examples/javascript/package-lock.json
-	@echo "== install the Redis client for JavaScript in examples/javascript/node_modules" >&2
-	@$(EXAMPLES_NPM) --omit dev >&2
-
-examples/javascript/node_modules/typescript/package.json: examples/javascript/package-lock.json
-	@echo "== install the Redis client, TypeScript and Biome in examples/javascript/node_modules" >&2
-	@$(EXAMPLES_NPM) --include dev >&2
+examples/javascript/node_modules: examples/javascript/package-lock.json
+	@echo "== install the client, TypeScript and Biome in $@" >&2
+	@$(EXAMPLES_NPM) --include dev >&2 && touch $@

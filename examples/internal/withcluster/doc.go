@@ -1,4 +1,4 @@
-// Withcluster runs a command with a temporary cluster, whose address is in the variable REDIS_URL.
+// Withcluster runs a command with a temporary cluster, whose address is in the variable DYNAMO_ADDR.
 // If that variable is set already, it starts no cluster.
 //
 // Usage:

@@ -33,7 +33,7 @@ func run(dynamo string, args []string) error {
 
 	command := exec.CommandContext(ctx, args[0], args[1:]...)
 	command.Stdout, command.Stderr = os.Stdout, os.Stderr
-	if os.Getenv("REDIS_URL") == "" {
+	if os.Getenv("DYNAMO_ADDR") == "" {
 		cluster, err := procs.Start("dynamo dev", exec.CommandContext(ctx, dynamo, "dev", "--port", "0"), nil)
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func run(dynamo string, args []string) error {
 		if err != nil {
 			return fmt.Errorf("wait for the cluster: %w", err)
 		}
-		command.Env = append(os.Environ(), "REDIS_URL=redis://"+addr)
+		command.Env = append(os.Environ(), "DYNAMO_ADDR="+addr)
 	}
 	if err := command.Run(); err != nil {
 		return fmt.Errorf("%s: %w", command, err)

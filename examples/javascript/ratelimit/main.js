@@ -1,7 +1,7 @@
 // Limits the requests of each user, with one counter for each user and minute.
 
 import { randomUUID } from "node:crypto";
-import { createClient } from "redis";
+import { Client } from "dynamo-kv";
 
 /**
  * Allows each user `limit` requests in each window of `seconds`.
@@ -11,7 +11,7 @@ import { createClient } from "redis";
  */
 class RateLimiter {
   /**
-   * @param {ReturnType<typeof createClient>} db
+   * @param {Client} db
    * @param {{limit: number, seconds: number}} options
    */
   constructor(db, { limit, seconds }) {
@@ -29,21 +29,12 @@ class RateLimiter {
    */
   async allow(user, now) {
     const key = `rate:${user}:${Math.floor(now / 1000 / this.seconds)}`;
-    // The client sends both commands together. The database has no MULTI.
-    const [count] = await Promise.all([
-      this.db.incr(key),
-      // Each request sends this, so the key also expires if the first one fails halfway.
-      this.db.expire(key, 2 * this.seconds, "NX"),
-    ]);
+    const count = await this.db.counter(key).add(1, { ttlMs: 2 * this.seconds * 1000 });
     return count <= this.limit;
   }
 }
 
-// A server would keep the default reconnectStrategy, and log the client's "error" events.
-const db = await createClient({
-  url: process.env.REDIS_URL || "redis://127.0.0.1:7171",
-  socket: { reconnectStrategy: false },
-}).connect();
+const db = new Client(process.env.DYNAMO_ADDR || "127.0.0.1:7171");
 
 const limiter = new RateLimiter(db, { limit: 3, seconds: 60 });
 const ids = { ada: randomUUID(), bob: randomUUID() }; // new users in each run
@@ -63,5 +54,3 @@ for (let i = 0; i < 4; i++) {
 await request("bob", start);
 console.log("a minute later");
 await request("ada", start + 60_000);
-
-await db.close();

@@ -1,15 +1,15 @@
-// Stores sessions as hashes, so that concurrent requests can change different fields.
+// Stores sessions as maps, so that concurrent requests can change different fields.
 
 import { randomBytes } from "node:crypto";
-import { createClient } from "redis";
+import { Client, NotFoundError } from "dynamo-kv";
 
 /**
  * Keeps each session until a logout, or until it was not used for `idleSeconds`.
- * All methods throw if the cluster cannot execute a command.
+ * All methods throw if the cluster cannot execute a request.
  */
 class SessionStore {
   /**
-   * @param {ReturnType<typeof createClient>} db
+   * @param {Client} db
    * @param {{idleSeconds: number}} options
    */
   constructor(db, { idleSeconds }) {
@@ -33,12 +33,19 @@ class SessionStore {
    */
   async load(id) {
     const key = `session:${id}`;
-    const fields = await this.db.hGetAll(key);
-    // A write that races with a logout creates the hash again, but without the field "user".
+    const fields = await this.db.map(key).texts();
+    // A write that races with a logout creates the map again, but without the field "user".
     if (fields.user === undefined) {
       return null;
     }
-    await this.db.expire(key, this.idleSeconds);
+    try {
+      await this.db.expiry(key).set(this.idleSeconds * 1000);
+    } catch (error) {
+      if (error instanceof NotFoundError) {
+        return null; // it has ended since the read
+      }
+      throw error;
+    }
     return fields;
   }
 
@@ -60,7 +67,7 @@ class SessionStore {
    * @param {string} id
    */
   async destroy(id) {
-    await this.db.del(`session:${id}`);
+    await this.db.delete(`session:${id}`);
   }
 
   /**
@@ -69,9 +76,7 @@ class SessionStore {
    * @param {string} value
    */
   async #write(id, field, value) {
-    const key = `session:${id}`;
-    // The client sends both commands together. The database has no MULTI.
-    await Promise.all([this.db.hSet(key, field, value), this.db.expire(key, this.idleSeconds)]);
+    await this.db.map(`session:${id}`).put(field, value, { ttlMs: this.idleSeconds * 1000 });
   }
 }
 
@@ -84,17 +89,13 @@ function describe(fields) {
   return pairs.sort().join(" ");
 }
 
-// A server would keep the default reconnectStrategy, and log the client's "error" events.
-const db = await createClient({
-  url: process.env.REDIS_URL || "redis://127.0.0.1:7171",
-  socket: { reconnectStrategy: false },
-}).connect();
+const db = new Client(process.env.DYNAMO_ADDR || "127.0.0.1:7171");
 
 const sessions = new SessionStore(db, { idleSeconds: 30 * 60 });
 
 const id = await sessions.create("ada");
 console.log("after the login:", describe(await sessions.load(id)));
-const minutes = Math.round((await db.ttl(`session:${id}`)) / 60);
+const minutes = Math.round(((await db.expiry(`session:${id}`).get()) ?? 0) / 60_000);
 console.log(`the session expires in ${minutes} minutes`);
 
 await Promise.all([sessions.set(id, "theme", "dark"), sessions.set(id, "language", "en")]);
@@ -105,5 +106,3 @@ console.log("after the logout:", describe(await sessions.load(id)));
 
 await sessions.set(id, "theme", "light");
 console.log("after a late change:", describe(await sessions.load(id)));
-
-await db.close();

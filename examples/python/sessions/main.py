@@ -1,19 +1,18 @@
-"""Stores sessions as hashes, so that concurrent requests can change different fields."""
+"""Stores sessions as maps, so that concurrent requests can change different fields."""
 
 import os
 import secrets
-from typing import cast
 
-import redis
+from dynamo_kv import Client, NotFoundError
 
 
 class SessionStore:
     """Keeps each session until a logout, or until it was not used for `idle_seconds`.
 
-    The client needs decode_responses=True. All methods can raise redis.RedisError.
+    All methods can raise DynamoError.
     """
 
-    def __init__(self, db: redis.Redis, idle_seconds: int) -> None:
+    def __init__(self, db: Client, idle_seconds: int) -> None:
         self.db = db
         self.idle_seconds = idle_seconds
 
@@ -26,11 +25,14 @@ class SessionStore:
     def load(self, session_id: str) -> dict[str, str] | None:
         """Return the fields of a session and extend it, or return None if it has expired."""
         key = f"session:{session_id}"
-        fields = cast("dict[str, str]", self.db.hgetall(key))
-        # A write that races with a logout creates the hash again, but without the field "user".
+        fields = {name: value.decode() for name, value in self.db.map(key).get().items()}
+        # A write that races with a logout creates the map again, but without the field "user".
         if "user" not in fields:
             return None
-        self.db.expire(key, self.idle_seconds)
+        try:
+            self.db.expiry(key).set(self.idle_seconds)
+        except NotFoundError:  # it has ended since the read
+            return None
         return fields
 
     def set(self, session_id: str, field: str, value: str) -> None:
@@ -44,11 +46,7 @@ class SessionStore:
         self.db.delete(f"session:{session_id}")
 
     def _write(self, session_id: str, field: str, value: str) -> None:
-        key = f"session:{session_id}"
-        pipeline = self.db.pipeline(transaction=False)  # the database has no MULTI
-        pipeline.hset(key, field, value)
-        pipeline.expire(key, self.idle_seconds)
-        pipeline.execute()
+        self.db.map(f"session:{session_id}").put(field, value, ttl=self.idle_seconds)
 
 
 def describe(fields: dict[str, str] | None) -> str:
@@ -58,13 +56,12 @@ def describe(fields: dict[str, str] | None) -> str:
 
 
 def main() -> None:
-    url = os.environ.get("REDIS_URL") or "redis://127.0.0.1:7171"
-    with redis.Redis.from_url(url, decode_responses=True, socket_timeout=5) as db:
+    with Client(os.environ.get("DYNAMO_ADDR") or "127.0.0.1:7171") as db:
         sessions = SessionStore(db, idle_seconds=30 * 60)
 
         session_id = sessions.create("ada")
         print("after the login:", describe(sessions.load(session_id)))
-        minutes = round(db.ttl(f"session:{session_id}") / 60)
+        minutes = round((db.expiry(f"session:{session_id}").get() or 0) / 60)
         print(f"the session expires in {minutes} minutes")
 
         sessions.set(session_id, "theme", "dark")
