@@ -43,7 +43,10 @@ export class Batch {
   /** Sends the operations. It returns the error that has ended the whole request, and never throws. */
   async run(): Promise<unknown> {
     const [first] = this.#pending;
-    if (first && this.#pending.length === 1 && this.#canGoAlone(first)) return this.#runAlone(first);
+    if (first && this.#pending.length === 1 && this.#canGoAlone(first)) {
+      const failure = await this.#runAlone(first);
+      return failure instanceof UnavailableError ? failure : undefined;
+    }
     const { r, w, quorum, signal, timeoutMs } = this.options;
     const request: Request = { method: "POST", path: this.rowsPath ?? "/v1/batch", query: { r, w, quorum }, signal, timeoutMs };
     request.extraMs = this.#pending.length * MS_PER_REQUEST;
@@ -55,7 +58,8 @@ export class Batch {
     } catch (error) {
       for (const { operation } of this.#pending) noteOutcome(operation, request.mayBeStored);
       if (mayConcernOnlyBatch(error) && this.#pending.every((item) => this.#canGoAlone(item))) {
-        return (await Promise.all(this.#pending.map((item) => this.#runAlone(item)))).find(Boolean);
+        const failures = await Promise.all(this.#pending.map((item) => this.#runAlone(item)));
+        return failures.every(Boolean) ? error : undefined;
       }
       this.fail(error);
       return error;
@@ -74,13 +78,14 @@ export class Batch {
     return this.rowsPath !== undefined || !isDots(operation.key);
   }
 
+  /** Returns the error with which it has rejected the item. */
   async #runAlone({ operation, resolve, reject }: Item): Promise<unknown> {
     try {
       resolve(resultOf(await this.cluster.call(singleRequest(operation, this.rowsPath, this.options))));
       return undefined;
     } catch (error) {
       reject(error);
-      return error instanceof UnavailableError ? error : undefined;
+      return error;
     }
   }
 

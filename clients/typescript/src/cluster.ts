@@ -154,7 +154,7 @@ export class Cluster {
     const limit = request.once ? left() : Math.min(patience, left()); // without a retry, giving up early gains nothing
     // Browsers cache a preflight for each URL, so the parameter should rarely change.
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
-    const query: Query = { ...request.query, timeout: duration(Number(share.toPrecision(2))) };
+    const query: Query = { timeout: duration(Number(share.toPrecision(2))), ...request.query };
     if (performance.now() - node.refusedContext < OLD_RELEASE_MS) query.context = undefined;
     try {
       const reply = await node.exchange(request, limit, query);

@@ -15,8 +15,10 @@ export function httpTransport(url: URL): Transport {
   return {
     send({ method, target, headers, body }, onSent) {
       const size = body === undefined ? 0 : Buffer.byteLength(body);
-      if (size > LARGE_BODY_BYTES) headers = { ...headers, Expect: "100-continue", "Content-Length": String(size) };
-      const request = http.request({ agent, host, port, method, path: target, headers, maxHeaderSize: MAX_HEADER_BYTES });
+      const lines = ["Host", url.host, "Content-Length", String(size)]; // a list takes less CPU time than an object
+      for (const [name, value] of Object.entries(headers)) lines.push(name, value);
+      if (size > LARGE_BODY_BYTES) lines.push("Expect", "100-continue");
+      const request = http.request({ agent, host, port, method, path: target, headers: lines, maxHeaderSize: MAX_HEADER_BYTES });
       if (size > LARGE_BODY_BYTES) request.once("continue", () => request.end(body));
       else request.end(body);
       return new HttpExchange(request, secure ? "secureConnect" : "connect", onSent);

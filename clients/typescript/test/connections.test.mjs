@@ -83,6 +83,12 @@ test("the calls of a refused batch are repeated alone", async (t) => {
   assert.equal(received.find(({ path }) => path === "/v1/kv/a")?.id, received[0].items[0].idempotency_key);
 });
 
+test("a call for many keys stops when all calls of a batch are refused", async (t) => {
+  const { db, received } = await serve(t, () => ({ status: 400, body: failure("invalid_request") }));
+  await assert.rejects(db.deleteMany(Array.from({ length: 600 }, (_, i) => String(i))), /600 of 600/);
+  assert.equal(received.filter(({ path }) => path === "/v1/batch").length, 1);
+});
+
 test("many requests share few connections, and time in a moving queue does not count", async (t) => {
   const { address, connections, received } = await serve(t);
   t.mock.method(performance, "now", () => 1000 * received.length);

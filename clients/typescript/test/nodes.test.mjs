@@ -30,9 +30,9 @@ test("a put takes its value at the time of the call", async ({ name }) => {
 });
 
 test("the context of a missing key in a batch covers nothing", async ({ name }) => {
-  const [{ context }] = await db.getMany([name, "other"]);
+  const [read] = await db.getMany([name, "other"]);
   await db.put(name, "new");
-  await db.delete(name, { context });
+  await db.delete(name, read);
   assert.equal((await db.get(name)).text, "new");
 });
 
