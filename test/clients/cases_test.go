@@ -103,7 +103,7 @@ func runLines(t *testing.T, c *cluster, drivers []driver, lines []string) {
 		case line == "! replicate":
 			must(t, soon(t.Context(), func() error { return c.replicate(t.Context()) }))
 		case line == "! notice":
-			must(t, soon(t.Context(), func() error { return c.noticesCut(t.Context()) }))
+			must(t, soon(t.Context(), func() error { return c.noticeFault(t.Context()) }))
 		case underLoad:
 			loads = runLoads(t, c, drivers, fault)
 		case isFault:

@@ -12,6 +12,7 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/client"
@@ -121,12 +122,12 @@ func (c *cluster) replicate(ctx context.Context) error {
 	return nil
 }
 
-// noticesCut fails while a node believes that it reaches the other side. Until then, an increment can have an unknown outcome.
-func (c *cluster) noticesCut(ctx context.Context) error {
+// noticeFault fails until the nodes know that the first one is dead or cut off. Until then, a hit may not count.
+func (c *cluster) noticeFault(ctx context.Context) error {
 	for i, tooMany := range []string{"1", "2", "2"} {
 		answer, err := visit(ctx, c.web.Client(), "http://"+c.Addrs[i]+"/health?peers="+tooMany)
-		if !strings.HasPrefix(answer, "status 503") {
-			return errors.Join(err, fmt.Errorf("the cut is not noticed: %s", answer))
+		if killed := errors.Is(err, syscall.ECONNREFUSED); !killed && !strings.HasPrefix(answer, "status 503") {
+			return errors.Join(err, fmt.Errorf("the fault is not noticed: %s", answer))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -44,15 +45,34 @@ func (g *goDriver) executeScenario(ctx context.Context, op, key, arg string) (an
 	case "interrupt":
 		return "ok", interrupt(ctx, g.db.Guarded(key))
 	case "flood":
-		var size atomic.Int64
-		err := each(make([]int, number(arg)), func(int) error {
-			value, err := valuesOf(g.db.Get(ctx, key))
-			size.Add(int64(len(value)))
-			return err
-		})
-		return size.Load(), err
+		return g.flood(ctx, key, number(arg))
 	}
 	return nil, fmt.Errorf("the command %s is unknown", op)
+}
+
+// flood fails if the gets do not share their connections. The Go client reports overload to its caller, who retries.
+func (g *goDriver) flood(ctx context.Context, key string, gets int) (int64, error) {
+	var size, connections atomic.Int64
+	cfg := client.DefaultConfig()
+	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		connections.Add(1)
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	db, err := client.New(ctx, g.Addrs, cfg)
+	if err != nil {
+		return 0, err
+	}
+	defer db.Close()
+	get := func() error {
+		value, err := valuesOf(db.Get(ctx, key))
+		size.Add(int64(len(value)))
+		return err
+	}
+	err = each(make([]int, gets), func(int) error { return soon(ctx, get) })
+	if n := connections.Load(); n > int64(gets/10) {
+		return 0, fmt.Errorf("%d gets have opened %d connections", gets, n)
+	}
+	return size.Load(), err
 }
 
 func ignoreMissing(err error) error {
@@ -73,11 +93,14 @@ func addLocked(ctx context.Context, key, sum *client.Guarded) error {
 }
 
 func interrupt(ctx context.Context, key *client.Guarded) error {
-	ctx, cancel := context.WithTimeout(ctx, 200*time.Microsecond)
+	brief, cancel := context.WithTimeout(ctx, 200*time.Microsecond)
 	defer cancel()
-	lock, err := key.Lock(ctx, client.WithTTL(time.Hour))
+	lock, err := key.Lock(brief, client.WithTTL(time.Hour))
 	if err == nil {
 		return lock.Unlock()
+	}
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Outcome == client.Unknown { // a busy node; the caller is told
+		_, err = key.Delete(ctx)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil

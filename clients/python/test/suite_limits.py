@@ -1,5 +1,6 @@
 """Runs the tests of limits for storages and fixed windows: suite_limits.py FOLDER-OF-ITS-SOURCE."""
 
+import os
 import sys
 from uuid import uuid4
 
@@ -32,5 +33,8 @@ class Plugin:
 tests = [f"{sys.argv[1]}/tests/{file}::{suite}" for suite, file in SUITES.items()]
 # Its conftest.py and its options are for containers with other databases.
 sys.exit(
-    pytest.main(["-q", "--noconftest", "--override-ini=addopts=", "--disable-warnings", *tests], [Plugin()])
+    pytest.main(
+        ["-q", "--noconftest", "-c", os.devnull, "--rootdir", sys.argv[1], "--disable-warnings", *tests],
+        [Plugin()],
+    )
 )

@@ -3,6 +3,7 @@
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from unittest.mock import patch
 from uuid import uuid4
 
@@ -10,7 +11,7 @@ from django.conf import settings
 from django.contrib.sessions.backends.base import UpdateError
 from nodes import ADDRESSES, PATIENT
 
-from dynamo_kv import Client
+from dynamo_kv import Client, NotFoundError
 from dynamo_kv.django.cache import DynamoCache
 from dynamo_kv.django.sessions import SessionStore
 from dynamo_kv.limits import DynamoStorage
@@ -77,7 +78,8 @@ class AdaptersTest(unittest.TestCase):
         self.db.counter(self.prefix + "k").add()  # a first hit that has failed halfway
         self.assertEqual([storage.incr("k", 3600), storage.incr("k", 7200), storage.get("k")], [2, 3, 3])
         self.assertAlmostEqual(storage.get_expiry("k"), time.time() + 3600, delta=300)
-        self.db.expiry(self.prefix + "k").set(0.5)
+        with suppress(NotFoundError):  # it can expire before the answer
+            self.db.expiry(self.prefix + "k").set(0.5)
         self.db.wait_for(self.prefix + "k", lambda counter: not counter)
         self.assertEqual([storage.incr("k", 3600), storage.incr("k", 3600)], [1, 2])
         self.assertEqual([storage.check(), storage.reset(), storage.get("k")], [True, 1, 0])
