@@ -19,6 +19,8 @@ from dynamo_kv.asyncio import Client as AsyncClient
 class Server(ThreadingHTTPServer):
     """Gives the same answer to all requests, while `awake` is set."""
 
+    request_queue_size = 64
+
     def __init__(self, body: str) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.address = f"127.0.0.1:{self.server_port}"
@@ -127,6 +129,21 @@ class ConnectionsTest(unittest.TestCase):
         self.assertEqual(db.get("k").value, b"first")
         paths = [first.paths.get().partition("?")[0] for _ in range(4)]
         self.assertEqual(paths, ["/v1/kv/k", "/health", "/health", "/v1/kv/k"])
+
+    def test_waiters_for_a_lock_do_not_fail_one_after_another(self) -> None:
+        server = self.serve()
+        server.status = 403
+
+        async def crowd() -> list[object]:
+            async with AsyncClient(server.address, **PATIENT) as db:
+                return [
+                    *await asyncio.gather(
+                        *(db.lock("k").acquire() for _ in range(20)), return_exceptions=True
+                    )
+                ]
+
+        self.assertEqual({type(outcome) for outcome in asyncio.run(crowd())}, {DynamoError})
+        self.assertGreater(len(server.connections), 1)
 
     def test_hook_gets_each_attempt(self) -> None:
         first, second = self.serve(), self.serve()

@@ -105,10 +105,13 @@ export async function acquire(cluster: Cluster, key: GuardedKey, options: LockOp
   const { ttlMs = 15_000, waitMs = Infinity, signal } = options;
   if (!(ttlMs >= 1000)) throw new RangeError(`the ttlMs of a lock is ${ttlMs}; it must be at least 1000`);
   const deadline = performance.now() + waitMs;
-  const lease = new Lease(cluster, key, ttlMs, await cluster.lockQueues.turn(`${key.db ?? 1}${key.path}`, waitMs, signal));
+  const name = `${key.db ?? 1}${key.path}`;
+  const lease = new Lease(cluster, key, ttlMs, await cluster.lockQueues.turn(name, waitMs, signal));
   try {
     await lease.acquire(deadline, signal);
   } catch (error) {
+    const gaveUp = error instanceof LockedError || signal?.aborted;
+    if (!gaveUp) cluster.lockQueues.dismiss(name);
     await lease.abandon();
     throw error;
   }

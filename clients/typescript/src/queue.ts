@@ -32,6 +32,11 @@ export class Queue {
     });
   }
 
+  /** Ends the wait of all waiters, without a place. */
+  dismiss(): void {
+    for (const finish of this.#waiters) finish(false);
+  }
+
   leave(): void {
     const [next] = this.#waiters;
     if (next) next(true);
@@ -46,6 +51,11 @@ const YIELD_MS = 50;
 /** Lets one waiter at a time ask the cluster for a lock. This only saves requests; the cluster decides. */
 export class LockQueues {
   readonly #locks = new Map<string, { queue: Queue; yielded: number }>();
+
+  /** Lets all waiters ask the cluster at once. In an outage they would time out one after another. */
+  dismiss(name: string): void {
+    this.#locks.get(name)?.queue.dismiss();
+  }
 
   /** Waits for the caller's turn, or until it gives up. Returns an idempotent function that passes the turn on. */
   async turn(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<() => void> {

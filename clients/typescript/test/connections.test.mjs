@@ -1,7 +1,7 @@
 // Tests of batches, queues, time limits and the choice of nodes, with servers that imitate nodes.
 
 import assert from "node:assert/strict";
-import { EventEmitter, once } from "node:events";
+import { EventEmitter, on, once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
@@ -149,6 +149,16 @@ for (const [name, options] of Object.entries({ "node:http": patient, fetch: { ..
     assert.ok((await next).done);
   });
 }
+
+test("after a failure, the waiters for a lock do not fail one after another", { timeout: 60_000 }, async (t) => {
+  const answers = [{ status: 507, body: failure("storage_full") }];
+  const { db, server } = await serve(t, () => answers.shift());
+  const waiters = outcomes([db.lock("k"), db.lock("k"), db.lock("k")]);
+  const responses = [];
+  for await (const [, response] of on(server, "request")) if (responses.push(response) === 3) break;
+  for (const response of responses.slice(1)) response.writeHead(403).end();
+  assert.deepEqual(await waiters, ["storage_full false", "http false", "http false"]);
+});
 
 test("the client returns to a node that is back", async (t) => {
   const answer = { status: 503, body: 1 };

@@ -48,6 +48,13 @@ class Lease:
         if await queue.enter(deadline - time.monotonic()):
             self._turn.append(queue)
             await queue.yield_to_other_clients()
+        try:
+            return await self._take_when_free(deadline)
+        except DynamoError:
+            queue.failures += 1
+            raise
+
+    async def _take_when_free(self, deadline: float) -> bool:
         while not await shield(self._take):  # an interrupted write could take effect after `abandon`
             if time.monotonic() >= deadline:
                 return False

@@ -55,7 +55,17 @@ class LockQueue(Queue):
 
     def __init__(self) -> None:
         super().__init__(1)
+        self.failures = 0  # of acquisitions
         self._yielded = time.monotonic()
+
+    async def enter(self, timeout: float) -> bool:
+        """After a failure, no waiter gets the turn. In an outage they would time out one after another."""
+        failures = self.failures
+        has_turn = await super().enter(timeout)
+        if has_turn and self.failures != failures:
+            self.leave()
+            return False
+        return has_turn
 
     async def yield_to_other_clients(self) -> None:
         if time.monotonic() - self._yielded > YIELD_EVERY_SECONDS:

@@ -49,6 +49,13 @@ class Lease:
         if queue.enter(deadline - time.monotonic()):
             self._turn.append(queue)
             queue.yield_to_other_clients()
+        try:
+            return self._take_when_free(deadline)
+        except DynamoError:
+            queue.failures += 1
+            raise
+
+    def _take_when_free(self, deadline: float) -> bool:
         while not shield(self._take):  # an interrupted write could take effect after `abandon`
             if time.monotonic() >= deadline:
                 return False

@@ -124,6 +124,9 @@ class Lock:
                         break
         except DynamoError:
             pass  # a refusal, which a retry would not change
+        except Interruption:
+            lease.pass_turn()  # the lock will expire
+            raise
         if not lease.ended.is_set():
             self.lost.set()
             lease.pass_turn()
