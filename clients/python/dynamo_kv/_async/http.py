@@ -19,7 +19,7 @@ from .system import Socket, owner
 
 MAX_IDLE_CONNECTIONS = 64  # for each node
 MAX_IDLE_SECONDS = 30  # below the usual limits of load balancers
-MAX_LINE_BYTES = 1 << 20  # of a header; a context has at most half of that
+MAX_HEAD_BYTES = 1 << 20  # a context has at most half of that
 LARGE_BODY_BYTES = 1 << 18  # a node that refuses a larger body closes the connection without reading it
 
 
@@ -34,10 +34,12 @@ class Connection:
         self._length: int | None = 0  # of the unread body; None: not known
         self._keep_alive = False
 
+    def is_idle(self) -> bool:
+        return self._keep_alive and self._length == 0 and not self._buffer
+
     def is_reusable(self) -> bool:
-        complete = self._keep_alive and self._length == 0 and not self._buffer
         recent = time.monotonic() - self._used < MAX_IDLE_SECONDS
-        return complete and recent and self._owner == owner() and self.socket.is_open()
+        return recent and self._owner == owner() and self.socket.is_open()
 
     async def exchange(self, head: bytes, body: bytes) -> Response:
         """Sends a request, and returns the response without its body."""
@@ -53,9 +55,10 @@ class Connection:
         return await self._read_head()
 
     async def _read_head(self) -> Response:
-        protocol, status, *_ = (await self._read_line()).split()
+        first, *lines = (await self._read_through(b"\r\n\r\n")).split("\r\n")
+        protocol, status, *_ = first.split()
         headers = {}
-        while line := await self._read_line():
+        for line in lines:
             name, _, value = line.partition(":")
             headers[name.lower()] = value.strip()
         self._keep_alive = protocol == "HTTP/1.1" and headers.get("connection", "").lower() != "close"
@@ -73,8 +76,8 @@ class Connection:
             return part
         if not self._chunked:  # the body ends with the connection
             return await self._read(len(self._buffer)) or await self.socket.receive(self.timeout)
-        part = await self._read(int((await self._read_line()).partition(";")[0], 16))
-        while await self._read_line():  # trailers
+        part = await self._read(int((await self._read_through(b"\n")).partition(";")[0], 16))
+        while await self._read_through(b"\n"):  # trailers
             pass
         if not part:
             self._length = 0
@@ -86,12 +89,12 @@ class Connection:
             parts.append(part)
         return b"".join(parts)
 
-    async def _read_line(self) -> str:
-        while (end := self._buffer.find(b"\n")) < 0:
-            if len(self._buffer) > MAX_LINE_BYTES:
+    async def _read_through(self, mark: bytes) -> str:
+        while (end := self._buffer.find(mark)) < 0:
+            if len(self._buffer) > MAX_HEAD_BYTES:
                 raise ConnectionError("the answer is not HTTP")
             await self._fill()
-        return (await self._read(end + 1)).decode("latin-1").strip()
+        return (await self._read(end + len(mark))).decode("latin-1").strip()
 
     async def _read(self, size: int) -> bytes:
         while len(self._buffer) < size:
@@ -147,7 +150,7 @@ class Node:
         try:
             yield connection
             self.answered = time.monotonic()
-            keep = len(self._idle) < MAX_IDLE_CONNECTIONS and connection.is_reusable()
+            keep = len(self._idle) < MAX_IDLE_CONNECTIONS and connection.is_idle()
         except (OSError, ValueError) as error:
             raise self._failure(error, sent=True) from error
         finally:
