@@ -14,6 +14,11 @@
 // A batch with core.Bulk is written once, as a table of the last level (ingest.go). Through the log, a refill writes each byte
 // four times.
 //
+// # New keys
+//
+// Each owner reads a key before it writes the key. A filter in memory answers these reads for new keys (keyfilter.go). It is not
+// stored: after a start, gets use only the filters of the tables until a scan has built it.
+//
 // # Failures
 //
 // After an error of its log, pebble panics. After an error of its manifest, it calls

@@ -24,6 +24,7 @@ type Engine struct {
 	stalls    *stallCounter
 	calls     storage.CallTracker
 	completer *completer
+	filter    *keyFilter
 	ingester  *ingester
 	reclaimer *reclaimer
 	scrubber  *scrubber
@@ -68,7 +69,8 @@ func Open(o Options) (*Engine, error) {
 	}
 	e := &Engine{db: db, disk: disk, marks: marks, stalls: stalls}
 	e.completer = newCompleter(e.failed)
-	e.ingester = newIngester(db, o, disk)
+	e.filter = newKeyFilter(db, o)
+	e.ingester = newIngester(db, o, disk, e.filter)
 	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
 	e.scrubber = newScrubber(db, disk, o)
 	stopWork := e.startWork()
@@ -76,7 +78,7 @@ func Open(o Options) (*Engine, error) {
 	return e, nil
 }
 
-// startWork starts the background work, and returns a function that ends it. Reclaiming and scrubbing share one goroutine,
+// startWork starts the background work, and returns a function that ends it. All of it shares one goroutine,
 // as storage.Background demands.
 func (e *Engine) startWork() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -88,6 +90,10 @@ func (e *Engine) startWork() (stop func()) {
 				return
 			case <-e.scrubber.due():
 				e.scrubber.scrubPart(ctx)
+			case <-e.filter.due:
+				if !e.scrubber.knowsDamage() { // the scan would read it, and stop the engine
+					e.filter.build(ctx)
+				}
 			case <-e.reclaimer.due:
 				if !e.reclaimer.reclaim(ctx) {
 					return
@@ -212,7 +218,7 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 	}
 	x := completion{done: done}
 	if x.err = e.failed(); x.err == nil {
-		x.batch, x.err = e.apply(batch, d)
+		e.filter.addDuring(batch, func() { x.batch, x.err = e.apply(batch, d) })
 	}
 	e.completer.add(x)
 }

@@ -16,6 +16,9 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer e.calls.End()
+	if e.filter.excludes(key) {
+		return nil, core.ErrNotFound
+	}
 	read := getExisting
 	if e.misses.isHigh() {
 		read = getFiltered
@@ -25,6 +28,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 		return nil, e.stopEngine(err)
 	}
 	if e.misses.count(value == nil); value == nil {
+		e.filter.countMiss(key)
 		return nil, core.ErrNotFound
 	}
 	return value, nil

@@ -37,6 +37,7 @@ const (
 type ingester struct {
 	db      *pebble.DB
 	disk    *vfs.FailStop
+	filter  *keyFilter
 	folder  string
 	writers sstable.WriterOptions
 	files   atomic.Uint64 // the number of the latest one
@@ -54,11 +55,11 @@ type ingest struct {
 	ended chan struct{}
 }
 
-func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop) *ingester {
+func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop, filter *keyFilter) *ingester {
 	library := o.pebbleOptions(disk, nil, new(stallCounter), new(atomic.Bool))
 	library.EnsureDefaults()
 	g := &ingester{
-		db: db, disk: disk, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
+		db: db, disk: disk, filter: filter, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
 		writers: library.MakeWriterOptions(len(library.Levels)-1, db.TableFormat()),
 	}
 	g.running.Store(new([]*ingest))
@@ -128,7 +129,8 @@ func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
 	if err := g.db.LogData(nil, pebble.Sync); err != nil {
 		return err
 	}
-	return g.install(path, span)
+	g.filter.addDuring(batch, func() { err = g.install(path, span) })
+	return err
 }
 
 // install replaces a range of the store by a table. It waits for a flush that runs, which it would cancel. Also, if several

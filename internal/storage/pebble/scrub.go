@@ -153,6 +153,11 @@ func (s *scrubber) progress() storage.Scrub {
 	return s.stats
 }
 
+// knowsDamage reports whether a table has damage that was not discarded.
+func (s *scrubber) knowsDamage() bool {
+	return len(s.o.damage.staying) > 0 || s.progress().Found > s.o.damage.found
+}
+
 // pacedFile waits for admission before each scrubStepBytes that it reads.
 type pacedFile struct {
 	vfs.File
