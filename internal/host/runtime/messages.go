@@ -8,10 +8,16 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// IsRemote reports whether the node at addr is in another datacentre with its own copies.
-func (r *Runtime) IsRemote(addr string) bool {
+// DistanceTo says where the node at addr is.
+func (r *Runtime) DistanceTo(addr string) core.Distance {
 	v := r.view.Load()
-	return slices.ContainsFunc(v.Peers, func(p core.Peer) bool { return p.Addr == addr && p.Site != v.Site })
+	switch {
+	case slices.ContainsFunc(v.Peers, func(p core.Peer) bool { return p.Addr == addr && p.Site != v.Site }):
+		return core.OtherDatacentre
+	case slices.ContainsFunc(v.Peers, func(p core.Peer) bool { return p.Addr == addr && p.SameZone }):
+		return core.SameZone
+	}
+	return core.OtherZone
 }
 
 // Deliver takes an envelope from the transport. The caller must call Process afterwards. Deliver drops messages with

@@ -6,12 +6,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-func TestIsRemote(t *testing.T) {
+func TestDistanceTo(t *testing.T) {
 	r := new(Runtime)
-	r.view.Store(&core.View{Site: "us", Peers: []core.Peer{{ID: "n1", Addr: "a:1"}, {ID: "n2", Addr: "b:1", Site: "us"}}})
-	for addr, want := range map[string]bool{"a:1": true, "b:1": false, "c:1": false} {
-		if r.IsRemote(addr) != want {
-			t.Errorf("the node at %s is in another datacentre: %v, want %v", addr, !want, want)
+	r.view.Store(&core.View{Site: "us", Peers: []core.Peer{{Addr: "a:1"}, {Addr: "b:1", Site: "us"}, {Addr: "c:1", Site: "us", SameZone: true}}})
+	for addr, want := range map[string]core.Distance{"a:1": core.OtherDatacentre, "b:1": core.OtherZone, "c:1": core.SameZone, "d:1": core.OtherZone} {
+		if got := r.DistanceTo(addr); got != want {
+			t.Errorf("the distance to %s is %d, want %d", addr, got, want)
 		}
 	}
 }

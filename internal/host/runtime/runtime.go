@@ -41,8 +41,8 @@ type Handler interface {
 	Deliver(e *core.Envelope)
 	Process() // must follow one or more calls of Deliver
 	SendFailed(e *core.Envelope)
-	// IsRemote reports whether the node at addr is in another datacentre with its own copies.
-	IsRemote(addr string) bool
+	// DistanceTo says where the node at addr is.
+	DistanceTo(addr string) core.Distance
 }
 
 // Options has the settings of a Runtime. EngineWork, Damage, Space, Tracer and Clocks are

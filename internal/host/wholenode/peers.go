@@ -23,7 +23,7 @@ type Peers struct {
 
 func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration) (*Peers, error) {
 	streams := grpcstream.Carrier() // also for nodes of the first release, which do not understand frames
-	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.IsRemote, &streams), "grpc": streams, "http": httpjson.Carrier()}
+	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.DistanceTo, &streams), "grpc": streams, "http": httpjson.Carrier()}
 	t, err := transport.New(transport.Options{
 		Self: s.id, Handler: h, Mono: mono, Carrier: carriers[s.options.Transport],
 		Logger: s.logger, Dial: s.dialPeer, Rule: s.options.PeerRule,

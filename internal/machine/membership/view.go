@@ -55,6 +55,7 @@ func (m *Machine) View() *core.View {
 // be an old copy, to one whose program is too old, and to one whose address this node has now.
 func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
+	v.SameZone = p.Record.Zone == m.roster.Self.Zone && p.Record.Datacentre == m.roster.Self.Datacentre
 	v.Filling, v.Answered = p.Record.Fill.IsFilling(), m.disk.HasAnswered(v.ID)
 	if m.guarding.Published.Guard != nil && !p.Record.Stamp.IsZero() { // a stored record lacks Renewed
 		v.Acceptor = p.Record.Acceptor().Instance

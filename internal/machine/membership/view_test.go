@@ -58,3 +58,19 @@ func TestReachableMembersMustAnswer(t *testing.T) {
 		t.Error("the only node of a cluster is isolated")
 	}
 }
+
+func TestViewSaysWhichPeersShareTheZone(t *testing.T) {
+	w, nodes := growCluster(t, 4)
+	nodes[2].cfg.Zone = "another"
+	nodes[3].cfg.Datacentre = "another"
+	for _, n := range nodes[2:] {
+		n.crash()
+		n.restart(t)
+	}
+	w.run(10 * time.Second)
+	for i, want := range []bool{true, false, false} {
+		if p := nodes[0].view.Peers[i]; p.SameZone != want {
+			t.Errorf("%s is in the same zone: %v, want %v", p.ID, p.SameZone, want)
+		}
+	}
+}

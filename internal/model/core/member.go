@@ -299,6 +299,7 @@ type Peer struct {
 	Acceptor uint64 // see Member.Acceptor; 0: not known
 	Start    uint64
 	Status   Status
+	SameZone bool          // it has the datacentre and the zone of this node
 	Filling  bool          // see Fill.IsFilling
 	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones
 	P95      time.Duration // response times of recent requests; 0: not known
@@ -307,6 +308,16 @@ type Peer struct {
 	// Circuit is the state of the breaker for this peer.
 	Circuit Circuit
 }
+
+// Distance says where a peer is, and so what traffic to it costs.
+type Distance uint8
+
+// The distances.
+const (
+	OtherZone       Distance = iota // also for a node that is not known
+	SameZone                        // see Peer.SameZone
+	OtherDatacentre                 // with its own copies
+)
 
 // IsRemoved reports whether a data directory no longer belongs to the cluster.
 func (v *View) IsRemoved(instance uint64) bool {

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
@@ -22,10 +23,10 @@ func TestConformanceCompressed(t *testing.T) { transporttest.Run(t, protocol(eve
 
 func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, protocol(nil, nil)) }
 
-func everyone(string) bool { return true }
+func everyone(string) core.Distance { return core.OtherDatacentre }
 
-func protocol(isRemote func(addr string) bool, older *transport.Carrier) transporttest.Protocol {
-	return transporttest.Protocol{Carrier: Carrier(isRemote, older), Serve: serve, Inject: inject}
+func protocol(distanceTo func(addr string) core.Distance, older *transport.Carrier) transporttest.Protocol {
+	return transporttest.Protocol{Carrier: Carrier(distanceTo, older), Serve: serve, Inject: inject}
 }
 
 func serve(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {

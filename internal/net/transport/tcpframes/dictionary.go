@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// Within a datacentre, messages are compressed with S2 and a dictionary: the beginning of earlier messages, which both
+// Between zones, messages are compressed with S2 and a dictionary: the beginning of earlier messages, which both
 // sides have. This takes a few microseconds, so that event loops can do it. A message with a dictionary has these parts:
 //
 //	1 byte    withDictionary

@@ -6,8 +6,9 @@
 // peer only sends answers to parts. A frame with a single zero byte is a ping. The other
 // side answers with the same frame.
 //
-// Messages are compressed: those to nodes in other datacentres as a stream (compress.go), and others
-// with a dictionary (dictionary.go), which takes less time. The hello says whether the peer can read them.
+// Messages are compressed: those to nodes in other datacentres as a stream (compress.go), and those to other zones
+// with a dictionary (dictionary.go), which takes less time. The hello says whether the peer can read them. Messages within
+// a zone are not compressed.
 //
 // Few bytes travel back on a connection, so TCP would acknowledge each message with a packet of its own. On Linux, the
 // receiver lets it acknowledge several at once.

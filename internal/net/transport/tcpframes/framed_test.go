@@ -41,9 +41,9 @@ func start(t *testing.T, n *memconn.Network, host string, older *transport.Carri
 }
 
 // startIn starts a node that is in another datacentre than some of its peers.
-func startIn(t *testing.T, n *memconn.Network, host string, isRemote func(string) bool) *testNode {
+func startIn(t *testing.T, n *memconn.Network, host string, distanceTo func(string) core.Distance) *testNode {
 	t.Helper()
-	return startWith(t, n, host, protocol(isRemote, nil), transport.Options{})
+	return startWith(t, n, host, protocol(distanceTo, nil), transport.Options{})
 }
 
 func startWith(t *testing.T, n *memconn.Network, host string, p transporttest.Protocol, o transport.Options) *testNode {

@@ -19,16 +19,19 @@ import (
 
 var errNoPong = fmt.Errorf("the peer was silent for %s", transport.Silence)
 
-// Carrier returns the carrier that sends frames. isRemote reports whether the node at an address is in
-// another datacentre; nil means that there is none. older is the carrier for nodes that do not
+// Carrier returns the carrier that sends frames. distanceTo says where the node at an address is; nil
+// means that all are in other zones. older is the carrier for nodes that do not
 // understand frames. If it is nil, they cannot be reached.
-func Carrier(isRemote func(addr string) bool, older *transport.Carrier) transport.Carrier {
+func Carrier(distanceTo func(addr string) core.Distance, older *transport.Carrier) transport.Carrier {
+	if distanceTo == nil {
+		distanceTo = func(string) core.Distance { return core.OtherZone }
+	}
 	packers := &sync.Pool{New: func() any { return newPacker() }}
 	return transport.Carrier{
 		PartBytes: transport.PartBytes, Fallback: older,
 		Handshake: func(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, core.Format, error) {
 			l := &link{conn: frame.NewConn(conn, maxFrame), packers: packers}
-			l.isRemote = func() bool { return isRemote != nil && isRemote(addr) }
+			l.distance = func() core.Distance { return distanceTo(addr) }
 			if err := l.handshake(nodes); err != nil {
 				return nil, 0, err
 			}
@@ -43,7 +46,8 @@ func Carrier(isRemote func(addr string) bool, older *transport.Carrier) transpor
 type link struct {
 	conn     *frame.Conn
 	format   core.Format // newest format that the peer reads
-	isRemote func() bool
+	distance func() core.Distance
+	sameZone atomic.Bool // the peer is in this zone, where traffic costs less than its compression
 	remote   atomic.Bool // the peer is in another datacentre and reads compressed messages
 	packers  *sync.Pool  // of *packer
 
@@ -78,7 +82,11 @@ func (l *link) handshake(nodes certs.Nodes) error {
 
 // locate finds out whether to compress messages. The peer may come to another datacentre later, when an operator
 // divides the cluster.
-func (l *link) locate() { l.remote.Store(l.format >= core.FormatSites && l.isRemote()) }
+func (l *link) locate() {
+	d := l.distance()
+	l.sameZone.Store(d == core.SameZone)
+	l.remote.Store(l.format >= core.FormatSites && d == core.OtherDatacentre)
+}
 
 // Receive returns the next answer to a part, and skips the answers to pings.
 func (l *link) Receive() (wire.PartAnswer, error) {
@@ -159,6 +167,10 @@ func (l *link) pack(message []byte, envelopes int) int {
 // packLocal is pack for a peer in this datacentre.
 func (l *link) packLocal(message []byte, envelopes int) int {
 	if l.format < core.FormatSites {
+		return len(message)
+	}
+	if l.sameZone.Load() {
+		l.local.note(message) // the peer adds plain messages to its dictionary too
 		return len(message)
 	}
 	b := l.local.pack(message, envelopes)

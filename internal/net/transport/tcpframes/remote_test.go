@@ -38,7 +38,12 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var moved atomic.Bool
-		a := startIn(t, n, "a", func(addr string) bool { return addr == "b:1" && moved.Load() })
+		a := startIn(t, n, "a", func(addr string) core.Distance {
+			if addr == "b:1" && moved.Load() {
+				return core.OtherDatacentre
+			}
+			return core.OtherZone
+		})
 		b, r := start(t, n, "b", nil), newRelays()
 		for range 3 {
 			for _, remote := range []bool{false, true} {
@@ -59,6 +64,27 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 		a.relay(t, b, r)
 		if s := b.Stats(); s.Invalid != 0 {
 			t.Errorf("%d malformed messages arrive", s.Invalid)
+		}
+	})
+}
+
+// Both sides keep the same dictionary while the sender does not use it.
+func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := memconn.New()
+		var distance atomic.Value
+		a := startIn(t, n, "a", func(string) core.Distance { return distance.Load().(core.Distance) })
+		b, r := start(t, n, "b", nil), newRelays()
+		for _, d := range []core.Distance{core.SameZone, core.OtherZone, core.SameZone} {
+			distance.Store(d)
+			<-time.After(transport.PingAfter + time.Second)
+			size := uint64(0)
+			for range 50 {
+				size = a.relay(t, b, r)
+			}
+			if (size > 900) != (d == core.SameZone) {
+				t.Errorf("a message has %d bytes on the link; the peer is in the same zone: %v", size, d == core.SameZone)
+			}
 		}
 	})
 }
