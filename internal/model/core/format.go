@@ -53,6 +53,9 @@ const (
 	// FormatDifferences adds Apply and Relay with only the difference that a write has made.
 	FormatDifferences Format = 16
 
+	// FormatTransactions adds transactions across guarded keys, sorted sets and published messages.
+	FormatTransactions Format = 17
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatDifferences
+	FormatNewest = FormatTransactions
 )
