@@ -40,6 +40,7 @@ const (
 type jobFlags struct {
 	parts, nodeFlags string
 	releaseProgram   string
+	inTurns          string
 	withTLS          bool
 	besideRate       float64
 }
@@ -69,6 +70,9 @@ func (c *command) measureJobs() error {
 		return err
 	}
 	c.load.ops = ops
+	if c.inTurns != "" {
+		return c.eachSetup(func(_ int, with setup) error { return c.compareInTurns(strings.Split(c.inTurns, ","), with, nil) })
+	}
 	programs, err := c.findPrograms(names)
 	if err != nil {
 		return err
@@ -165,8 +169,8 @@ type setup struct {
 	access  access
 }
 
-// measureRates starts the stores in turns, and runs the jobs on each, in each setup.
-func (c *command) measureRates(names []string, programs map[string]string, record func(round int, f figures)) error {
+// eachSetup calls measure for each round and setup.
+func (c *command) eachSetup(measure func(round int, with setup) error) error {
 	var setups []setup
 	for _, n := range c.callers {
 		setups = append(setups, setup{callers: n})
@@ -185,15 +189,25 @@ func (c *command) measureRates(names []string, programs map[string]string, recor
 	}
 	for round := range c.rounds {
 		for _, with := range setups {
-			for _, name := range names {
-				fmt.Fprintf(os.Stderr, "round %d of %d: starting %s\n", round+1, c.rounds, name)
-				if err := c.measureSetup(name, programs[name], with, func(f figures) { record(round, f) }); err != nil {
-					return fmt.Errorf("%s: %w", name, err)
-				}
+			if err := measure(round, with); err != nil {
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// measureRates starts the stores in turns, and runs the jobs on each, in each setup.
+func (c *command) measureRates(names []string, programs map[string]string, record func(round int, f figures)) error {
+	return c.eachSetup(func(round int, with setup) error {
+		for _, name := range names {
+			fmt.Fprintf(os.Stderr, "round %d of %d: starting %s\n", round+1, c.rounds, name)
+			if err := c.measureSetup(name, programs[name], with, func(f figures) { record(round, f) }); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return nil
+	})
 }
 
 // measureSetup runs the jobs on new servers of a store.

@@ -82,6 +82,7 @@ func main() {
 	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: all)")
 	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
 	flag.StringVar(&c.releaseProgram, "program-0.5", "", "with -jobs: the program of release 0.5 (default: build it from the history)")
+	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs: compare only these builds of dynamo, separated by commas, in short turns")
 	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
 	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
@@ -136,7 +137,7 @@ func (c *command) run() error {
 	if c.jobs {
 		return c.measureJobs()
 	}
-	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "tls", "beside-rate"); err != nil {
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "in-turns", "tls", "beside-rate"); err != nil {
 		return err
 	}
 	if c.conditional || c.onlyRenewals {
