@@ -4,11 +4,8 @@
 // # Group commit
 //
 // Commit puts its batch into an overlay in memory, so that Get and Scan find it, and
-// returns. One goroutine, the flusher, collects all batches that arrived during the
-// last transaction. The library applies them in one synced transaction. Then the
-// flusher calls their done functions in commit order. Batches with core.NoSync are
-// buffered until there is enough data for a transaction, or until a commit waits. All
-// batches keep their order, so a crash keeps a prefix of them.
+// returns. The library applies each group of batches in one synced transaction (package
+// groupcommit). All batches keep their order, so a crash keeps a prefix of them.
 //
 // # Consistent scans
 //

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 )
 
 const (
@@ -20,9 +20,6 @@ const (
 	// until it ends, and all its commits wait for the whole transaction. A larger batch
 	// becomes a group of its own.
 	groupBytes = 8 << 20
-	// maxBuffered is how much data may wait for the library before commits block. It is
-	// twice the size of the largest sibling set.
-	maxBuffered = 64 << 20
 	// writeBytes is the memory that a write needs in addition to its key and value: the
 	// slice headers in the batch and in the overlay.
 	writeBytes = 120
@@ -37,22 +34,11 @@ type Engine struct {
 	failure storage.Failure
 	commits atomic.Uint64
 	close   func() error
-	flushed chan struct{} // closed when the flusher has ended
-
-	// pendingCompletions is the number of queued completions whose done function has
-	// not returned. It is increased under mu.
-	pendingCompletions atomic.Int64
 
 	mu           sync.Mutex // guards the fields below
 	overlay      overlay
-	queue        []*group // groups for the flusher, oldest first
-	lastGroup    uint64   // number of the newest group
-	buffered     int      // bytes that are not yet in the library
-	closing      bool
-	work         sync.Cond // signalled when the flusher may have something to do
-	spaceFreed   sync.Cond // signalled when commits that wait for space must check again
-	stalls       uint64
-	stallTime    time.Duration
+	flusher      *groupcommit.Flusher[group]
+	lastGroup    uint64 // number of the newest group
 	applyTimes   histogram.Histogram
 	transactions uint64 // completed transactions
 }
@@ -69,11 +55,10 @@ func New(name string, l Library, o storage.Options) *Engine {
 		library:    l,
 		overlay:    newOverlay(),
 		applyTimes: histogram.New(o.Buckets),
-		flushed:    make(chan struct{}),
 	}
-	e.work.L, e.spaceFreed.L = &e.mu, &e.mu
+	e.flusher = e.newFlusher()
 	e.close = sync.OnceValue(e.shutDown)
-	go e.runFlusher()
+	go e.flusher.Run()
 	return e
 }
 
@@ -187,46 +172,12 @@ func (e *Engine) submit(batch []core.Write, d core.Durability, done func(error))
 	size := sizeOf(batch)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err = e.waitForSpace(size); err == nil && len(batch) > 0 {
-		g := e.openGroup(size)
+	if err = e.flusher.WaitForSpace(size, nil); err == nil && len(batch) > 0 {
+		g := &e.flusher.Add(size).Content
 		g.batches = append(g.batches, batch)
-		g.bytes += size
-		e.buffered += size
 		e.overlay.apply(batch, g.number)
-		if g.bytes >= flushBytes {
-			e.work.Signal()
-		}
 	}
-	if d == core.NoSync && e.pendingCompletions.Load() == 0 {
-		return true, err
-	}
-	g := e.openGroup(0)
-	g.done = append(g.done, completion{done: done, err: err})
-	e.pendingCompletions.Add(1)
-	e.work.Signal()
-	return false, nil
-}
-
-// waitForSpace waits until size more bytes may be buffered. It returns an error if the
-// engine has failed.
-func (e *Engine) waitForSpace(size int) error {
-	var since time.Time
-	for {
-		err := e.failure.Err()
-		if err != nil || e.buffered == 0 || e.buffered+size <= maxBuffered {
-			if !since.IsZero() {
-				e.stallTime += time.Since(since)
-			}
-			return err
-		}
-		if since.IsZero() {
-			since = time.Now()
-			e.stalls++
-		}
-		e.queue[len(e.queue)-1].spaceWanted = true
-		e.work.Signal()
-		e.spaceFreed.Wait()
-	}
+	return !e.flusher.Complete(d, err, done), err
 }
 
 func sizeOf(batch []core.Write) int {
@@ -246,10 +197,10 @@ func (e *Engine) Stats() storage.Stats {
 	stats := e.library.Stats()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	stats.MemoryBytes += int64(e.buffered)
+	stats.MemoryBytes += int64(e.flusher.Buffered())
 	stats.Commits = e.commits.Load()
 	stats.Fsyncs, stats.FsyncTimes = e.transactions, e.applyTimes
-	stats.Stalls, stats.Stalled = e.stalls, e.stallTime
+	stats.Stalls, stats.Stalled = e.flusher.Stalls().Count, e.flusher.Stalls().Spent
 	return stats
 }
 
@@ -258,11 +209,7 @@ func (e *Engine) Close() error { return e.close() }
 
 func (e *Engine) shutDown() error {
 	e.calls.Close()
-	e.mu.Lock()
-	e.closing = true
-	e.work.Signal()
-	e.mu.Unlock()
-	<-e.flushed
+	e.flusher.Close()
 	if err := e.library.Close(); err != nil {
 		return e.Fail(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -56,7 +57,7 @@ type checker struct {
 
 // lostValue is a record whose value is lost.
 type lostValue struct {
-	record
+	logframe.Record
 	segment uint32
 	reason  string
 	noticed bool // the engine already knows about it
@@ -129,13 +130,13 @@ func (c *checker) checkSegment(u manifestEntry) {
 	if !segmentHeaderIntact(b, u.id, u.salt) {
 		c.fault(storage.CostNothing, name, 0, "the segment header is damaged; the manifest has the same data")
 	}
-	found, positions := parseFrames(b, newSalt(u.salt), u.end)
+	found, positions := logframe.ParseFrames(b, logframe.NewSalt(u.salt), u.end)
 	for _, p := range positions {
-		c.durable[p.segment] = max(c.durable[p.segment], p.off)
+		c.durable[p.Segment] = max(c.durable[p.Segment], p.Off)
 	}
 	durable := max(u.syncedEnd(c.marks), c.durable[u.id])
 	if u.end == 0 {
-		found = reparseEnd(found, b, newSalt(u.salt), durable)
+		found = logframe.ReparseEnd(found, b, logframe.NewSalt(u.salt), durable)
 	}
 	s := c.checkFrames(u, found, durable)
 	if end := u.syncedEnd(c.marks); s.end < end {
@@ -151,7 +152,7 @@ func (c *checker) checkSegment(u manifestEntry) {
 
 // checkedSegment is the result of checkFrames.
 type checkedSegment struct {
-	records     []record
+	records     []logframe.Record
 	end         uint32 // offset after the last span that is not a torn write
 	intact      bool   // no frame is damaged
 	keysUnknown bool   // the keys of a part of it are lost
@@ -159,43 +160,43 @@ type checkedSegment struct {
 
 // checkFrames checks the frames of a segment as recoverRecords does. But it continues
 // after unreadable bytes, where recoverRecords returns an error.
-func (c *checker) checkFrames(u manifestEntry, found []span, durable uint32) checkedSegment {
-	s := checkedSegment{intact: true, end: segmentHeaderBytes}
+func (c *checker) checkFrames(u manifestEntry, found []logframe.Span, durable uint32) checkedSegment {
+	s := checkedSegment{intact: true, end: logframe.SegmentHeaderBytes}
 	for i := range found {
 		f := &found[i]
 		switch {
-		case f.end > durable && f.unreadable:
+		case f.End > durable && f.Unreadable:
 			return s // the end of the log, or a torn write
-		case f.end > durable && !f.intact:
-			c.x.Note(segmentName(u.id), fmt.Sprintf("offset %d has an invalid last record: a torn write or damage", f.start))
+		case f.End > durable && !f.Intact:
+			c.x.Note(segmentName(u.id), fmt.Sprintf("offset %d has an invalid last record: a torn write or damage", f.Start))
 			return s
-		case f.unreadable || !f.hasRecords:
+		case f.Unreadable || !f.HasRecords:
 			s.intact, s.keysUnknown = false, true
-			c.fault(storage.CostNothing, segmentName(u.id), int64(f.start), fmt.Sprintf("the bytes up to offset %d are unreadable", f.end))
+			c.fault(storage.CostNothing, segmentName(u.id), int64(f.Start), fmt.Sprintf("the bytes up to offset %d are unreadable", f.End))
 		default:
 			c.checkFrame(u, f, &s)
 		}
-		s.end = f.end
+		s.end = f.End
 	}
 	return s
 }
 
 // checkFrame checks one frame whose records are known.
-func (c *checker) checkFrame(u manifestEntry, f *span, s *checkedSegment) {
+func (c *checker) checkFrame(u manifestEntry, f *logframe.Span, s *checkedSegment) {
 	lost := false
-	for _, r := range f.records {
-		if r.kind == kindDamaged && r.size > 0 {
+	for _, r := range f.Records {
+		if r.Kind == logframe.KindDamaged && r.Size > 0 {
 			lost = true
-			c.lost = append(c.lost, lostValue{record: r, segment: u.id, reason: "the checksum of its value is wrong"})
+			c.lost = append(c.lost, lostValue{Record: r, segment: u.id, reason: "the checksum of its value is wrong"})
 		}
 	}
-	if !f.intact {
+	if !f.Intact {
 		s.intact = false
 	}
-	if !f.intact && !lost {
-		c.fault(storage.CostNothing, segmentName(u.id), int64(f.start), "a frame is damaged outside of its values; no value is lost")
+	if !f.Intact && !lost {
+		c.fault(storage.CostNothing, segmentName(u.id), int64(f.Start), "a frame is damaged outside of its values; no value is lost")
 	}
-	s.records = append(s.records, f.records...)
+	s.records = append(s.records, f.Records...)
 }
 
 // checkHint checks the hint file of a segment. If some keys of the segment are lost, it
@@ -250,17 +251,17 @@ func (c *checker) markNoticed(segment uint32, h *hint) {
 		if l.segment != segment {
 			continue
 		}
-		for _, r := range ofKey(h.records, l.key) {
-			l.noticed = l.noticed || r.seq == l.seq && r.kind == kindDamaged
+		for _, r := range ofKey(h.records, l.Key) {
+			l.noticed = l.noticed || r.Seq == l.Seq && r.Kind == logframe.KindDamaged
 		}
 	}
 }
 
 // ofKey returns the records of a key. records must be sorted by key.
-func ofKey(records []record, key string) []record {
-	from := sort.Search(len(records), func(i int) bool { return records[i].key >= key })
+func ofKey(records []logframe.Record, key string) []logframe.Record {
+	from := sort.Search(len(records), func(i int) bool { return records[i].Key >= key })
 	to := from
-	for to < len(records) && records[to].key == key {
+	for to < len(records) && records[to].Key == key {
 		to++
 	}
 	return records[from:to]
@@ -274,31 +275,31 @@ func (c *checker) reportPairs() {
 	for i := range c.lost {
 		l := &c.lost[i]
 		for _, r := range c.runs {
-			for _, later := range ofKey(r.records, l.key) {
-				l.noticed = l.noticed || later.seq > l.seq && later.kind == kindDamaged
+			for _, later := range ofKey(r.records, l.Key) {
+				l.noticed = l.noticed || later.Seq > l.Seq && later.Kind == logframe.KindDamaged
 			}
 		}
 	}
-	known := make(map[position]int, len(c.lost))
+	known := make(map[logframe.Position]int, len(c.lost))
 	for i, l := range c.lost {
-		known[position{l.segment, l.off}] = i
+		known[logframe.Position{l.segment, l.Off}] = i
 	}
-	mergeRuns(slices.Clone(c.runs), func(r record, s *segment, _ int) {
-		at := position{s.id, r.off}
+	mergeRuns(slices.Clone(c.runs), func(r logframe.Record, s *segment, _ int) {
+		at := logframe.Position{s.id, r.Off}
 		i, isKnown := known[at]
 		switch {
-		case r.kind == kindDelete:
-		case r.kind == kindDamaged && isKnown && r.seq == c.lost[i].seq:
+		case r.Kind == logframe.KindDelete:
+		case r.Kind == logframe.KindDamaged && isKnown && r.Seq == c.lost[i].Seq:
 			c.lost[i].current = true
-		case r.kind == kindDamaged:
-			c.lost = append(c.lost, lostValue{record: r, segment: s.id, current: true, reason: "its value was lost earlier, and no other node has restored it yet"})
+		case r.Kind == logframe.KindDamaged:
+			c.lost = append(c.lost, lostValue{Record: r, segment: s.id, current: true, reason: "its value was lost earlier, and no other node has restored it yet"})
 		default:
 			value, err := files.read(s.manifestEntry, r)
 			if err != nil {
-				c.lost = append(c.lost, lostValue{record: r, segment: s.id, current: true, reason: err.Error()})
+				c.lost = append(c.lost, lostValue{Record: r, segment: s.id, current: true, reason: err.Error()})
 				return
 			}
-			c.x.Pair([]byte(r.key), value)
+			c.x.Pair([]byte(r.Key), value)
 		}
 	})
 	c.reportLost()
@@ -310,11 +311,11 @@ func (c *checker) reportLost() {
 		name := segmentName(l.segment)
 		switch {
 		case l.current:
-			c.x.Fault(storage.Fault{File: name, Offset: int64(l.off), Key: []byte(l.key), What: l.reason, Cost: storage.CostRecord})
+			c.x.Fault(storage.Fault{File: name, Offset: int64(l.Off), Key: []byte(l.Key), What: l.reason, Cost: storage.CostRecord})
 		case l.noticed:
-			c.x.Note(name, fmt.Sprintf("offset %d has a damaged value that the engine already knows about", l.off))
+			c.x.Note(name, fmt.Sprintf("offset %d has a damaged value that the engine already knows about", l.Off))
 		default:
-			c.fault(storage.CostNothing, name, int64(l.off), "a replaced value is damaged")
+			c.fault(storage.CostNothing, name, int64(l.Off), "a replaced value is damaged")
 		}
 	}
 }
@@ -325,14 +326,14 @@ type valueReader struct {
 	open   map[uint32]*segment
 }
 
-func (r valueReader) read(u manifestEntry, rec record) ([]byte, error) {
+func (r valueReader) read(u manifestEntry, rec logframe.Record) ([]byte, error) {
 	s, ok := r.open[u.id]
 	if !ok {
 		f, err := r.folder.fs.Open(r.folder.join(segmentName(u.id)))
 		if err != nil {
 			return nil, err
 		}
-		s = &segment{manifestEntry: u, seed: newSalt(u.salt), file: f}
+		s = &segment{manifestEntry: u, seed: logframe.NewSalt(u.salt), file: f}
 		r.open[u.id] = s
 	}
 	return s.read(locationOf(rec, u.id))

@@ -20,9 +20,9 @@
 //	files.go     seals full segments and prepares the next one
 //	merger.go    reclaims the space of replaced records
 //	scrub.go     reads sealed segments to find damage
-//	recover.go   opens a store; replay.go parses its segments
+//	recover.go   opens a store; package logframe parses its segments
 //	check.go     checks a store that is not open
-//	frame.go, hint.go, manifest.go   the formats on the disk
+//	header.go, hint.go, manifest.go   the formats on the disk
 //
 // # Files
 //

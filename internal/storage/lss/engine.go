@@ -7,10 +7,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -34,22 +35,12 @@ type Engine struct {
 	active       *segment    // commits are appended to it
 	next         *segment    // becomes active when active is full; nil while it is created
 	nextID       uint32
-	queue        []*group // groups for the flusher, oldest first
-	buffered     int      // bytes in the queue
-	spareBuffers [][]byte // buffers for new groups
-	closing      bool
+	flusher      *groupcommit.Flusher[group]
+	spareBuffers logframe.Buffers
 	damaged      uint64 // records found damaged since the engine was opened
 	scrubStats   storage.Scrub
-	stalls       uint64        // commits that had to wait for space
-	stallTime    time.Duration // how long they waited in total
-	work         sync.Cond     // signalled when the flusher may have something to do
-	spaceFreed   sync.Cond     // signalled when commits that wait for space must check again
 
-	// pendingCompletions counts the completions whose done function has not returned.
-	// It is increased under mu.
-	pendingCompletions atomic.Int64
-	flushed            chan struct{} // closed when the flusher has ended
-
+	writer   logframe.Writer // only the flusher uses it
 	files    fileManager
 	merger   merger
 	scrubber scrubber
@@ -65,17 +56,17 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 	}
 	defer e.calls.End()
 	e.commits.Add(1)
-	var small [4]write // avoids an allocation for small batches
+	var small [4]logframe.Write // avoids an allocation for small batches
 	writes := small[:0]
 	for _, w := range batch {
-		x := write{record: record{key: string(w.Key)}, value: w.Value}
+		x := logframe.Write{Record: logframe.Record{Key: string(w.Key)}, Value: w.Value}
 		if w.Delete {
-			x.kind, x.value = kindDelete, nil
+			x.Kind, x.Value = logframe.KindDelete, nil
 		}
 		writes = append(writes, x)
 	}
-	if n := int64(frameBytes(writes)); n > maxFrameBytes {
-		e.disk.Fail(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", n, int64(maxFrameBytes)))
+	if n := int64(logframe.FrameBytes(writes)); n > logframe.MaxFrameBytes {
+		e.disk.Fail(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", n, int64(logframe.MaxFrameBytes)))
 	}
 	if completed, err := e.submit(writes, d, done); completed {
 		done(err)
@@ -84,56 +75,27 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 
 // submit appends the writes to the log. If completed is true, the caller must call done
 // with err. Otherwise the flusher calls done.
-func (e *Engine) submit(writes []write, d core.Durability, done func(error)) (completed bool, err error) {
+func (e *Engine) submit(writes []logframe.Write, d core.Durability, done func(error)) (completed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err = e.waitForSpace(frameBytes(writes)); err == nil && len(writes) > 0 {
+	if err = e.waitForSpace(logframe.FrameBytes(writes)); err == nil && len(writes) > 0 {
 		for i := range writes {
 			e.seq++
-			writes[i].seq = e.seq
+			writes[i].Seq = e.seq
 		}
 		e.append(writes, false)
 	}
-	if d == core.NoSync && e.pendingCompletions.Load() == 0 {
-		return true, err
-	}
-	g := e.openGroup()
-	g.done = append(g.done, completion{done: done, err: err})
-	g.sync = g.sync || d == core.Sync
-	e.pendingCompletions.Add(1)
-	e.work.Signal()
-	return false, nil
+	return !e.flusher.Complete(d, err, done), err
 }
 
 // waitForSpace waits until size more bytes fit into the buffers and the active segment.
 // It returns an error if the engine has failed.
-func (e *Engine) waitForSpace(size int) error {
-	var since time.Time
-	for {
-		err := e.failed()
-		if err != nil || e.hasSpace(size) {
-			if !since.IsZero() {
-				e.stallTime += time.Since(since)
-			}
-			return err
-		}
-		if since.IsZero() {
-			since = time.Now()
-			e.stalls++
-		}
-		e.spaceFreed.Wait()
-	}
-}
+func (e *Engine) waitForSpace(size int) error { return e.flusher.WaitForSpace(size, e.hasSpace) }
 
 // hasSpace reports whether size more bytes fit, and switches to the next segment if
 // necessary. If it returns false, it has woken the goroutine that will free space.
 func (e *Engine) hasSpace(size int) bool {
-	if e.buffered > 0 && e.buffered+size > maxBuffered {
-		e.queue[len(e.queue)-1].spaceWanted = true
-		e.work.Signal()
-		return false
-	}
-	if int(e.active.size)+size <= e.o.SegmentBytes || e.active.size == segmentHeaderBytes {
+	if int(e.active.size)+size <= e.o.SegmentBytes || e.active.size == logframe.SegmentHeaderBytes {
 		return true // it fits, or it is larger than a segment and gets its own
 	}
 	if e.next == nil {
@@ -147,12 +109,11 @@ func (e *Engine) hasSpace(size int) bool {
 // rotate makes the next segment the active one. The flusher syncs the old segment
 // before it writes to the new one.
 func (e *Engine) rotate() {
-	e.openGroup().endsSegment = true
+	e.flusher.Seal()
 	capacity := len(e.active.records) * 9 / 8 // the number of records in the last segment, and some more
 	e.active, e.next = e.next, nil
-	e.active.records = make([]record, 0, capacity)
+	e.active.records = make([]logframe.Record, 0, capacity)
 	e.setSegments(e.segments.with(e.active))
-	e.work.Signal()
 	e.files.signal()
 }
 
@@ -165,59 +126,38 @@ func (e *Engine) setSegments(segments map[uint32]*segment) {
 	}
 }
 
-// openGroup returns the group to which new frames are appended. It creates one if the
-// last group accepts no more.
-func (e *Engine) openGroup() *group {
-	if n := len(e.queue); n > 0 && e.queue[n-1].acceptsMore() {
-		return e.queue[n-1]
-	}
-	g := &group{segment: e.active, start: e.active.size}
-	if n := len(e.spareBuffers); n > 0 {
-		g.buf = e.spareBuffers[n-1]
-		e.spareBuffers = e.spareBuffers[:n-1]
-	}
-	e.queue = append(e.queue, g)
-	return g
-}
-
 // append appends a frame to the log and updates the index. If moved is true, the merger
 // copies the records, and they keep their sequence numbers. A tombstone that the merger
 // copies counts as live, because it is still needed.
-func (e *Engine) append(writes []write, moved bool) {
-	s, g := e.active, e.openGroup()
-	before := len(g.buf)
-	g.buf = appendFrame(g.buf, s.seed, s.size, writes)
-	n := len(g.buf) - before
-	e.buffered += n
-	s.size += uint32(n)
+func (e *Engine) append(writes []logframe.Write, moved bool) {
+	s, g := e.active, &e.flusher.Add(logframe.FrameBytes(writes)).Content
+	g.Append(writes)
+	s.size = g.End()
 	for i := range writes {
-		r := writes[i].record
+		r := writes[i].Record
 		if len(s.records) == 0 {
-			s.minSeq = r.seq
+			s.minSeq = r.Seq
 		}
-		s.minSeq = min(s.minSeq, r.seq)
+		s.minSeq = min(s.minSeq, r.Seq)
 		s.records = append(s.records, r)
-		if r.kind == kindDelete {
+		if r.Kind == logframe.KindDelete {
 			if moved {
-				s.liveBytes += recordBytes(len(r.key), 0)
+				s.liveBytes += recordBytes(len(r.Key), 0)
 				continue
 			}
-			if old, ok := e.index.Delete(r.key); ok {
-				e.keyBytes -= int64(len(r.key))
-				e.countGarbage(r.key, old)
+			if old, ok := e.index.Delete(r.Key); ok {
+				e.keyBytes -= int64(len(r.Key))
+				e.countGarbage(r.Key, old)
 			}
 			continue
 		}
 		current := locationOf(r, s.id)
-		s.liveBytes += recordBytes(len(r.key), current.valueBytes())
-		if old, ok := e.index.Set(r.key, current); ok {
-			e.countGarbage(r.key, old)
+		s.liveBytes += recordBytes(len(r.Key), current.valueBytes())
+		if old, ok := e.index.Set(r.Key, current); ok {
+			e.countGarbage(r.Key, old)
 		} else {
-			e.keyBytes += int64(len(r.key))
+			e.keyBytes += int64(len(r.Key))
 		}
-	}
-	if len(g.buf) >= flushBytes {
-		e.work.Signal()
 	}
 }
 
@@ -276,10 +216,10 @@ func (e *Engine) bufferedValue(s *segment, l location) ([]byte, bool) {
 	if l.damaged() || l.off < s.written.Load() {
 		return nil, false
 	}
-	for _, g := range e.queue {
-		if g.segment.id == l.seg && l.off >= g.start && int(l.off-g.start) < len(g.buf) {
-			at := l.off - g.start
-			return append(make([]byte, 0, l.size), g.buf[at:at+l.size]...), true
+	for _, queued := range e.flusher.Groups() {
+		if g := &queued.Content; g.segment.id == l.seg && l.off >= g.Start.Off && l.off < g.End() {
+			at := l.off - g.Start.Off
+			return append(make([]byte, 0, l.size), g.Frames[at:at+l.size]...), true
 		}
 	}
 	panic("lss: a record is neither in its segment nor in the flusher's queue")
@@ -314,8 +254,8 @@ func (e *Engine) markDamaged(i indexEntry, cause error) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	mark := []write{{record: record{key: strings.Clone(i.key), kind: kindDamaged}}}
-	if e.waitForSpace(frameBytes(mark)) != nil {
+	mark := []logframe.Write{{Record: logframe.Record{Key: strings.Clone(i.key), Kind: logframe.KindDamaged}}}
+	if e.waitForSpace(logframe.FrameBytes(mark)) != nil {
 		return true
 	}
 	if current, ok := e.index.Get(i.key); !ok || current != i.location {
@@ -323,7 +263,7 @@ func (e *Engine) markDamaged(i indexEntry, cause error) bool {
 	}
 	e.damaged++
 	e.seq++
-	mark[0].seq = e.seq
+	mark[0].Seq = e.seq
 	e.append(mark, false)
 	e.o.OnDamage([]byte(i.key))
 	e.o.Logger.Error("record is damaged; its key has no value until it is written again",
@@ -396,12 +336,7 @@ func (e *Engine) shutDown() error {
 	e.calls.Close()
 	e.merger.stop()
 	e.scrubber.stop()
-	e.mu.Lock()
-	e.openGroup().sync = true
-	e.closing = true
-	e.work.Signal()
-	e.mu.Unlock()
-	<-e.flushed
+	e.flusher.Close()
 	e.files.stop()
 	e.closeFiles()
 	_ = e.marks.Close() // a failure is recorded by e.disk

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -54,11 +55,11 @@ func End(t testing.TB, fs vfs.FS, dir, file string) int {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, _ := parseFrames(b, newSalt(u.salt), u.end)
-			end := segmentHeaderBytes
+			found, _ := logframe.ParseFrames(b, logframe.NewSalt(u.salt), u.end)
+			end := logframe.SegmentHeaderBytes
 			for _, f := range found {
-				if !f.unreadable {
-					end = int(f.end)
+				if !f.Unreadable {
+					end = int(f.End)
 				}
 			}
 			return end

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -174,7 +175,7 @@ func (e *Engine) prepareNext() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.next = s
-	e.spaceFreed.Broadcast()
+	e.flusher.SpaceFreed()
 }
 
 // createSegment creates an empty segment and makes it durable. The caller must add it
@@ -185,8 +186,8 @@ func (e *Engine) createSegment(id uint32) (*segment, error) {
 		return nil, err
 	}
 	u := manifestEntry{id: id, salt: rand.Uint64()}
-	s := &segment{manifestEntry: u, seed: newSalt(u.salt), file: f, size: segmentHeaderBytes}
-	s.written.Store(segmentHeaderBytes)
+	s := &segment{manifestEntry: u, seed: logframe.NewSalt(u.salt), file: f, size: logframe.SegmentHeaderBytes}
+	s.written.Store(logframe.SegmentHeaderBytes)
 	if err := e.initSegmentFile(s, reused); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

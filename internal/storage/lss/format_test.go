@@ -17,25 +17,26 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // drawWrites draws the writes of one frame.
-func drawWrites(t *rapid.T) []write {
+func drawWrites(t *rapid.T) []logframe.Write {
 	n := rapid.IntRange(1, 6).Draw(t, "writes")
-	writes := make([]write, 0, n)
+	writes := make([]logframe.Write, 0, n)
 	for range n {
-		w := write{
-			record: record{
-				key:  rapid.StringN(0, 12, 40).Draw(t, "key"),
-				seq:  rapid.Uint64Range(1, 1<<62).Draw(t, "seq"),
-				kind: kind(rapid.IntRange(0, int(kinds)-1).Draw(t, "kind")),
+		w := logframe.Write{
+			Record: logframe.Record{
+				Key:  rapid.StringN(0, 12, 40).Draw(t, "key"),
+				Seq:  rapid.Uint64Range(1, 1<<62).Draw(t, "seq"),
+				Kind: logframe.Kind(rapid.IntRange(0, int(logframe.Kinds)-1).Draw(t, "kind")),
 			},
 		}
-		if w.kind == kindSet {
-			w.value = rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
+		if w.Kind == logframe.KindSet {
+			w.Value = rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		}
 		writes = append(writes, w)
 	}
@@ -43,12 +44,12 @@ func drawWrites(t *rapid.T) []write {
 }
 
 // segmentOf returns a segment with these frames, and their records.
-func segmentOf(s salt, frames [][]write) (b []byte, records []record) {
+func segmentOf(s logframe.Salt, frames [][]logframe.Write) (b []byte, records []logframe.Record) {
 	b = appendSegmentHeader(nil, 1, 1)
 	for _, writes := range frames {
-		b = appendFrame(b, s, uint32(len(b)), writes)
+		b = logframe.AppendFrame(b, s, uint32(len(b)), writes)
 		for _, w := range writes {
-			records = append(records, w.record)
+			records = append(records, w.Record)
 		}
 	}
 	return b, records
@@ -58,23 +59,23 @@ func segmentOf(s salt, frames [][]write) (b []byte, records []record) {
 // segment left in the file.
 func TestFrames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSalt(1)
-		frames := make([][]write, rapid.IntRange(0, 5).Draw(t, "frames"))
+		s := logframe.NewSalt(1)
+		frames := make([][]logframe.Write, rapid.IntRange(0, 5).Draw(t, "frames"))
 		for i := range frames {
 			frames[i] = drawWrites(t)
 		}
 		b, want := segmentOf(s, frames)
 		end := uint32(len(b))
-		before, _ := segmentOf(newSalt(2), [][]write{drawWrites(t)})
-		b = append(b, before[segmentHeaderBytes:]...)
+		before, _ := segmentOf(logframe.NewSalt(2), [][]logframe.Write{drawWrites(t)})
+		b = append(b, before[logframe.SegmentHeaderBytes:]...)
 		for _, sealed := range []uint32{0, end} {
-			found, _ := parseFrames(b, s, sealed)
-			c, err := recoverRecords(found, sealed)
+			found, _ := logframe.ParseFrames(b, s, sealed)
+			c, err := logframe.RecoverRecords(found, sealed)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c.end != end || !slices.Equal(c.records, want) {
-				t.Fatalf("read %v up to %d, want %v up to %d", c.records, c.end, want, end)
+			if c.End != end || !slices.Equal(c.Records, want) {
+				t.Fatalf("read %v up to %d, want %v up to %d", c.Records, c.End, want, end)
 			}
 		}
 	})
@@ -83,13 +84,13 @@ func TestFrames(t *testing.T) {
 // TestRecoverRecords checks that a damaged frame is an error or a lost value if the log was
 // durable up to its end, and a torn write otherwise.
 func TestRecoverRecords(t *testing.T) {
-	s := newSalt(1)
-	frames := make([][]write, 3)
+	s := logframe.NewSalt(1)
+	frames := make([][]logframe.Write, 3)
 	for i := range frames {
-		frames[i] = []write{{record: record{key: fmt.Sprint(i), seq: uint64(i + 1)}, value: []byte("value")}}
+		frames[i] = []logframe.Write{{Record: logframe.Record{Key: fmt.Sprint(i), Seq: uint64(i + 1)}, Value: []byte("value")}}
 	}
 	original, records := segmentOf(s, frames)
-	second := records[1].off
+	second := records[1].Off
 	for _, test := range []struct {
 		name    string
 		durable uint32
@@ -97,28 +98,28 @@ func TestRecoverRecords(t *testing.T) {
 		damaged int
 	}{
 		{"no durable frame", 0, 1, 0},
-		{"first frame durable", segmentHeaderBytes + 1, 1, 0},
+		{"first frame durable", logframe.SegmentHeaderBytes + 1, 1, 0},
 		{"all frames durable", uint32(len(original)), 3, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			b := bytes.Clone(original)
 			b[second] ^= 1
-			found, _ := parseFrames(b, s, 0)
-			c, err := recoverRecords(found, test.durable)
+			found, _ := logframe.ParseFrames(b, s, 0)
+			c, err := logframe.RecoverRecords(found, test.durable)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(c.records) != test.records || c.damaged != test.damaged {
+			if len(c.Records) != test.records || c.Damaged != test.damaged {
 				t.Errorf("%d records, %d damaged; want %d, %d",
-					len(c.records), c.damaged, test.records, test.damaged)
+					len(c.Records), c.Damaged, test.records, test.damaged)
 			}
 		})
 	}
 	t.Run("unknown keys", func(t *testing.T) {
 		b := bytes.Clone(original)
 		clear(b[second-20 : second+30])
-		found, _ := parseFrames(b, s, 0)
-		if _, err := recoverRecords(found, uint32(len(b))); !errors.Is(err, storage.ErrDamaged) {
+		found, _ := logframe.ParseFrames(b, s, 0)
+		if _, err := logframe.RecoverRecords(found, uint32(len(b))); !errors.Is(err, storage.ErrDamaged) {
 			t.Errorf("missing durable frame: %v, want ErrDamaged", err)
 		}
 	})
@@ -126,7 +127,7 @@ func TestRecoverRecords(t *testing.T) {
 
 func TestHint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		_, records := segmentOf(newSalt(1), [][]write{drawWrites(t), drawWrites(t)})
+		_, records := segmentOf(logframe.NewSalt(1), [][]logframe.Write{drawWrites(t), drawWrites(t)})
 		h := newHint(7, 8, 1<<20, records)
 		got, err := decodeHint(h.encode())
 		if err != nil || !reflect.DeepEqual(got, h) {
@@ -134,8 +135,8 @@ func TestHint(t *testing.T) {
 		}
 		f := newFilter(h.records)
 		for _, r := range h.records {
-			if !f.mayContain(r.key) {
-				t.Fatalf("the filter does not have %q", r.key)
+			if !f.mayContain(r.Key) {
+				t.Fatalf("the filter does not have %q", r.Key)
 			}
 		}
 	})
@@ -145,9 +146,9 @@ func TestHint(t *testing.T) {
 // tombstones forever.
 func TestFilter(t *testing.T) {
 	const n = 10_000
-	records := make([]record, n)
+	records := make([]logframe.Record, n)
 	for i := range records {
-		records[i].key = fmt.Sprint("there ", i)
+		records[i].Key = fmt.Sprint("there ", i)
 	}
 	f := newFilter(records)
 	passed := 0
@@ -288,20 +289,20 @@ func FuzzSegment(f *testing.F) {
 		if sealed {
 			end = uint32(len(b))
 		}
-		found, _ := parseFrames(b, newSalt(1), end)
-		at := uint32(segmentHeaderBytes)
+		found, _ := logframe.ParseFrames(b, logframe.NewSalt(1), end)
+		at := uint32(logframe.SegmentHeaderBytes)
 		for _, s := range found {
-			if s.start != at || s.end <= s.start || int(s.end) > len(b) {
-				t.Fatalf("span from %d to %d, but the last one ended at %d; the segment has %d bytes", s.start, s.end, at, len(b))
+			if s.Start != at || s.End <= s.Start || int(s.End) > len(b) {
+				t.Fatalf("span from %d to %d, but the last one ended at %d; the segment has %d bytes", s.Start, s.End, at, len(b))
 			}
-			at = s.end
+			at = s.End
 		}
-		c, err := recoverRecords(found, end)
+		c, err := logframe.RecoverRecords(found, end)
 		if err != nil {
 			return
 		}
-		for _, r := range c.records {
-			if uint64(r.off)+uint64(r.size) > uint64(len(b)) {
+		for _, r := range c.Records {
+			if uint64(r.Off)+uint64(r.Size) > uint64(len(b)) {
 				t.Fatalf("record after the end of the segment: %+v", r)
 			}
 		}

@@ -3,10 +3,15 @@ package lss
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/crc32"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 )
+
+var errHint = errors.New("hint file is malformed")
 
 const (
 	hintMagic   = "lss hint\n\x00\x00\x00"
@@ -25,17 +30,17 @@ type hint struct {
 	salt           uint64
 	end            uint32 // offset of the end of the last frame
 	minSeq, maxSeq uint64
-	records        []record
+	records        []logframe.Record
 }
 
 // newHint returns the hint of a segment. It sorts records in place.
-func newHint(segment uint32, saltText uint64, end uint32, records []record) hint {
+func newHint(segment uint32, saltText uint64, end uint32, records []logframe.Record) hint {
 	h := hint{segment: segment, salt: saltText, end: end, records: records}
 	for i, r := range records {
 		if i == 0 {
-			h.minSeq, h.maxSeq = r.seq, r.seq
+			h.minSeq, h.maxSeq = r.Seq, r.Seq
 		}
-		h.minSeq, h.maxSeq = min(h.minSeq, r.seq), max(h.maxSeq, r.seq)
+		h.minSeq, h.maxSeq = min(h.minSeq, r.Seq), max(h.maxSeq, r.Seq)
 	}
 	sortByKey(records)
 	return h
@@ -45,7 +50,7 @@ func newHint(segment uint32, saltText uint64, end uint32, records []record) hint
 // common prefix. So it first compares the eight bytes after the common prefix, and
 // compares whole keys only if these are equal. This avoids most accesses to keys, which
 // are spread over the memory and would be most of the cost of sealing a segment.
-func sortByKey(records []record) {
+func sortByKey(records []logframe.Record) {
 	type ref struct {
 		head uint64
 		at   uint32
@@ -54,7 +59,7 @@ func sortByKey(records []record) {
 	refs := make([]ref, len(records))
 	for i := range records {
 		var head [8]byte
-		copy(head[:], records[i].key[common:])
+		copy(head[:], records[i].Key[common:])
 		refs[i] = ref{binary.BigEndian.Uint64(head[:]), uint32(i)}
 	}
 	slices.SortFunc(refs, func(a, b ref) int {
@@ -63,7 +68,7 @@ func sortByKey(records []record) {
 		}
 		return byKey(records[a.at], records[b.at])
 	})
-	sorted := make([]record, len(records))
+	sorted := make([]logframe.Record, len(records))
 	for i, r := range refs {
 		sorted[i] = records[r.at]
 	}
@@ -71,14 +76,14 @@ func sortByKey(records []record) {
 }
 
 // commonBytes returns the length of the longest common prefix of all keys.
-func commonBytes(records []record) int {
+func commonBytes(records []logframe.Record) int {
 	if len(records) == 0 {
 		return 0
 	}
-	first := records[0].key
+	first := records[0].Key
 	common := len(first)
 	for i := range records {
-		key := records[i].key
+		key := records[i].Key
 		common = min(common, len(key))
 		for key[:common] != first[:common] {
 			common--
@@ -88,17 +93,17 @@ func commonBytes(records []record) int {
 }
 
 // byKey compares records by key, and then by sequence number.
-func byKey(a, b record) int {
-	if c := strings.Compare(a.key, b.key); c != 0 {
+func byKey(a, b logframe.Record) int {
+	if c := strings.Compare(a.Key, b.Key); c != 0 {
 		return c
 	}
-	return cmp.Compare(a.seq, b.seq)
+	return cmp.Compare(a.Seq, b.Seq)
 }
 
 func (h hint) encode() []byte {
 	size := hintHeaderBytes + 4
 	for i := range h.records {
-		size += len(h.records[i].key) + 2*binary.MaxVarintLen32 + binary.MaxVarintLen64 + 1 + 8
+		size += len(h.records[i].Key) + 2*binary.MaxVarintLen32 + binary.MaxVarintLen64 + 1 + 8
 	}
 	b := append(make([]byte, 0, size), hintMagic...)
 	b = binary.LittleEndian.AppendUint32(b, hintVersion)
@@ -110,10 +115,10 @@ func (h hint) encode() []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.maxSeq)
 	for i := range h.records {
 		r := &h.records[i]
-		b = appendEntry(b, r, h.minSeq)
-		b = binary.LittleEndian.AppendUint32(b, r.off)
+		b = logframe.AppendEntry(b, r, h.minSeq)
+		b = binary.LittleEndian.AppendUint32(b, r.Off)
 	}
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.LittleEndian.AppendUint32(b, synced.Checksum(0, b))
 }
 
 // decodeHint decodes a hint file that must be that of this segment.
@@ -131,7 +136,7 @@ func decodeHint(b []byte) (hint, error) {
 		return hint{}, errHint
 	}
 	body := b[:len(b)-4]
-	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(b[len(body):]) {
+	if synced.Checksum(0, body) != binary.LittleEndian.Uint32(b[len(body):]) {
 		return hint{}, errHint
 	}
 	f := body[len(hintMagic):]
@@ -150,16 +155,16 @@ func decodeHint(b []byte) (hint, error) {
 	if uint64(count)*hintEntryBytes > uint64(len(rest)) {
 		return hint{}, errHint
 	}
-	h.records = make([]record, 0, count)
+	h.records = make([]logframe.Record, 0, count)
 	text := string(rest)
 	for range count {
-		r, after, err := readEntry(rest, text, h.minSeq)
+		r, after, err := logframe.ReadEntry(rest, text, h.minSeq)
 		if err != nil || len(after) < 4 {
 			return hint{}, errHint
 		}
-		r.off = binary.LittleEndian.Uint32(after)
+		r.Off = binary.LittleEndian.Uint32(after)
 		rest = after[4:]
-		if r.seq > h.maxSeq || uint64(r.off)+uint64(r.size) > uint64(h.end) || r.off < segmentHeaderBytes {
+		if r.Seq > h.maxSeq || uint64(r.Off)+uint64(r.Size) > uint64(h.end) || r.Off < logframe.SegmentHeaderBytes {
 			return hint{}, errHint
 		}
 		h.records = append(h.records, r)

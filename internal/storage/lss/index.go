@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/tidwall/btree"
+
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 )
 
 // location says where the current record of a key is.
@@ -38,9 +40,9 @@ func (p location) valueBytes() uint32 {
 // the key. TestMemory measures it.
 const indexEntryBytes = 64
 
-func locationOf(r record, segment uint32) location {
-	p := location{seg: segment, off: r.off, size: r.size, sum: r.sum}
-	if r.kind == kindDamaged {
+func locationOf(r logframe.Record, segment uint32) location {
+	p := location{seg: segment, off: r.Off, size: r.Size, sum: r.Sum}
+	if r.Kind == logframe.KindDamaged {
 		p.size = damagedSize
 	}
 	return p

@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"path"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -63,7 +63,7 @@ func (m manifest) encode() []byte {
 		b = binary.LittleEndian.AppendUint32(b, u.end)
 		b = binary.LittleEndian.AppendUint64(b, u.salt)
 	}
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = binary.LittleEndian.AppendUint32(b, synced.Checksum(0, b))
 	return append(b, b...)
 }
 
@@ -87,7 +87,7 @@ func decodeManifestCopy(b []byte) (manifest, error) {
 		return nil, errManifest
 	}
 	body := b[:len(b)-4]
-	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(b[len(body):]) {
+	if synced.Checksum(0, body) != binary.LittleEndian.Uint32(b[len(body):]) {
 		return nil, errManifest
 	}
 	f := body[len(manifestMagic):]
@@ -106,7 +106,7 @@ func decodeManifestCopy(b []byte) (manifest, error) {
 			end:  binary.LittleEndian.Uint32(entries[4:]),
 			salt: binary.LittleEndian.Uint64(entries[8:]),
 		}
-		if len(m) > 0 && u.id <= m[len(m)-1].id || u.end != 0 && u.end < segmentHeaderBytes {
+		if len(m) > 0 && u.id <= m[len(m)-1].id || u.end != 0 && u.end < logframe.SegmentHeaderBytes {
 			return nil, errManifest
 		}
 		m = append(m, u)

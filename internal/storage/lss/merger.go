@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 )
 
 // merger reclaims the space of replaced records, and scrubs when there is nothing to
@@ -82,7 +83,7 @@ func (e *Engine) copyLive(source *segment) bool {
 		if e.merger.stopping() || !e.o.Background.Step(int(size), e.merger.quit) || e.failed() != nil {
 			return false
 		}
-		var writes []write
+		var writes []logframe.Write
 		writes, buf = e.readValues(source, live[:n], buf)
 		if !e.appendLive(source, writes) {
 			return false
@@ -98,7 +99,7 @@ func (e *Engine) copyLive(source *segment) bool {
 
 // recordsOf returns the records of a sealed segment. It reads the hint file, or the
 // whole segment if the hint file is damaged.
-func (e *Engine) recordsOf(s *segment) ([]record, error) {
+func (e *Engine) recordsOf(s *segment) ([]logframe.Record, error) {
 	if h, ok := e.hintOf(s); ok {
 		return h.records, nil
 	}
@@ -107,12 +108,12 @@ func (e *Engine) recordsOf(s *segment) ([]record, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, _ := parseFrames(b, s.seed, s.size)
-	c, err := recoverRecords(found, s.size)
-	if err == nil && c.end < s.size {
-		err = fmt.Errorf("%w: %s ends after %d of %d bytes", storage.ErrDamaged, segmentName(s.id), c.end, s.size)
+	found, _ := logframe.ParseFrames(b, s.seed, s.size)
+	c, err := logframe.RecoverRecords(found, s.size)
+	if err == nil && c.End < s.size {
+		err = fmt.Errorf("%w: %s ends after %d of %d bytes", storage.ErrDamaged, segmentName(s.id), c.End, s.size)
 	}
-	return c.records, err
+	return c.Records, err
 }
 
 // hintOf reads the hint file of a sealed segment. It returns false if the file is
@@ -124,7 +125,7 @@ func (e *Engine) hintOf(s *segment) (hint, bool) {
 
 // liveRecords returns the records that must be copied, in log order. It reuses the
 // slice. The records come in key order, which makes the index lookups faster.
-func (e *Engine) liveRecords(source *segment, records []record) []record {
+func (e *Engine) liveRecords(source *segment, records []logframe.Record) []logframe.Record {
 	live := records[:0]
 	for chunk := range slices.Chunk(records, mergeRecords) {
 		e.mu.RLock()
@@ -135,32 +136,32 @@ func (e *Engine) liveRecords(source *segment, records []record) []record {
 		}
 		e.mu.RUnlock()
 	}
-	slices.SortFunc(live, func(a, b record) int { return cmp.Compare(a.off, b.off) })
+	slices.SortFunc(live, func(a, b logframe.Record) int { return cmp.Compare(a.Off, b.Off) })
 	return live
 }
 
 // isLive reports whether a record must be copied when its segment is merged. It updates
 // the record from the index, which knows whether the value was found damaged.
-func (e *Engine) isLive(source *segment, r *record) bool {
-	current, ok := e.index.Get(r.key)
-	if r.kind == kindDelete {
+func (e *Engine) isLive(source *segment, r *logframe.Record) bool {
+	current, ok := e.index.Get(r.Key)
+	if r.Kind == logframe.KindDelete {
 		return !ok && e.mayHideOlder(source, *r)
 	}
-	if !ok || current.seg != source.id || current.off != r.off {
+	if !ok || current.seg != source.id || current.off != r.Off {
 		return false
 	}
-	r.kind, r.size, r.sum = kindSet, current.valueBytes(), current.sum
+	r.Kind, r.Size, r.Sum = logframe.KindSet, current.valueBytes(), current.sum
 	if current.damaged() {
-		r.kind = kindDamaged
+		r.Kind = logframe.KindDamaged
 	}
 	return true
 }
 
 // nextStep returns how many of the records the next step copies, and their size in
 // bytes.
-func nextStep(live []record) (n int, size int64) {
+func nextStep(live []logframe.Record) (n int, size int64) {
 	for n < len(live) && n < mergeRecords && size < mergeBytes {
-		size += recordBytes(len(live[n].key), live[n].size)
+		size += recordBytes(len(live[n].Key), live[n].Size)
 		n++
 	}
 	return n, size
@@ -170,22 +171,22 @@ func nextStep(live []record) (n int, size int64) {
 // values with one system call, since a call for each value would be most of the cost of
 // a merge. The values share the returned buffer. A value that cannot be read is marked
 // as damaged and left out.
-func (e *Engine) readValues(source *segment, live []record, buf []byte) ([]write, []byte) {
-	writes := make([]write, 0, len(live))
+func (e *Engine) readValues(source *segment, live []logframe.Record, buf []byte) ([]logframe.Write, []byte) {
+	writes := make([]logframe.Write, 0, len(live))
 	buf = buf[:0]
 	for len(live) > 0 {
-		n, end := 1, live[0].off+live[0].size
-		for n < len(live) && live[n].off <= end+mergeGap {
-			end = max(end, live[n].off+live[n].size)
+		n, end := 1, live[0].Off+live[0].Size
+		for n < len(live) && live[n].Off <= end+mergeGap {
+			end = max(end, live[n].Off+live[n].Size)
 			n++
 		}
 		from := len(buf)
-		buf = slices.Grow(buf, int(end-live[0].off))[:from+int(end-live[0].off)]
+		buf = slices.Grow(buf, int(end-live[0].Off))[:from+int(end-live[0].Off)]
 		window := buf[from:]
-		read, _ := source.file.ReadAt(window, int64(live[0].off)) // readSingle reads missing values again
+		read, _ := source.file.ReadAt(window, int64(live[0].Off)) // readSingle reads missing values again
 		for _, r := range live[:n] {
-			value := window[r.off-live[0].off:][:r.size]
-			if intact := int(r.off-live[0].off)+len(value) <= read && source.seed.sum(r.off, value) == r.sum; !intact && r.kind == kindSet {
+			value := window[r.Off-live[0].Off:][:r.Size]
+			if intact := int(r.Off-live[0].Off)+len(value) <= read && source.seed.Sum(r.Off, value) == r.Sum; !intact && r.Kind == logframe.KindSet {
 				var ok bool
 				if value, ok = e.readSingle(source, r); !ok {
 					continue
@@ -193,8 +194,8 @@ func (e *Engine) readValues(source *segment, live []record, buf []byte) ([]write
 			}
 			// The key is a part of the hint file's content. The index must not keep
 			// all of that in memory.
-			r.key = strings.Clone(r.key)
-			writes = append(writes, write{record: r, value: value})
+			r.Key = strings.Clone(r.Key)
+			writes = append(writes, logframe.Write{Record: r, Value: value})
 		}
 		live = live[n:]
 	}
@@ -203,11 +204,11 @@ func (e *Engine) readValues(source *segment, live []record, buf []byte) ([]write
 
 // readSingle reads one value that could not be read together with others. If this fails
 // too, it marks the key as damaged.
-func (e *Engine) readSingle(source *segment, r record) (value []byte, ok bool) {
+func (e *Engine) readSingle(source *segment, r logframe.Record) (value []byte, ok bool) {
 	at := locationOf(r, source.id)
 	value, err := source.read(at)
 	if err != nil {
-		e.markDamaged(indexEntry{key: r.key, location: at}, err)
+		e.markDamaged(indexEntry{key: r.Key, location: at}, err)
 	}
 	return value, err == nil
 }
@@ -215,9 +216,9 @@ func (e *Engine) readSingle(source *segment, r record) (value []byte, ok bool) {
 // mayHideOlder reports whether an older segment may have a record that the tombstone r
 // deletes. Newer segments need no check. When the tombstone was written, the key left
 // the index, and merging copies only records that are in the index.
-func (e *Engine) mayHideOlder(source *segment, r record) bool {
+func (e *Engine) mayHideOlder(source *segment, r logframe.Record) bool {
 	for _, s := range e.segments.byID {
-		if s.id < source.id && s.minSeq < r.seq && (s.filter == nil || s.filter.mayContain(r.key)) {
+		if s.id < source.id && s.minSeq < r.Seq && (s.filter == nil || s.filter.mayContain(r.Key)) {
 			return true
 		}
 	}
@@ -226,19 +227,19 @@ func (e *Engine) mayHideOlder(source *segment, r record) bool {
 
 // appendLive appends the writes that are still current to the log. It returns false if
 // the engine has failed.
-func (e *Engine) appendLive(source *segment, writes []write) bool {
+func (e *Engine) appendLive(source *segment, writes []logframe.Write) bool {
 	if len(writes) == 0 {
 		return true
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.waitForSpace(frameBytes(writes)) != nil {
+	if e.waitForSpace(logframe.FrameBytes(writes)) != nil {
 		return false
 	}
 	live := writes[:0]
 	for _, w := range writes {
-		current, ok := e.index.Get(w.key)
-		if w.kind == kindDelete && !ok || w.kind != kindDelete && ok && current.seg == source.id && current.off == w.off {
+		current, ok := e.index.Get(w.Key)
+		if w.Kind == logframe.KindDelete && !ok || w.Kind != logframe.KindDelete && ok && current.seg == source.id && current.off == w.Off {
 			live = append(live, w)
 		}
 	}

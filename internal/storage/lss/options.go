@@ -19,18 +19,6 @@ const (
 	// advance, and for the segment into which merging copies live records.
 	diskNeed = 2 * DefaultSegmentBytes
 
-	// flushBytes is how much data the flusher gathers before it writes, if no commit
-	// waits.
-	flushBytes = 128 << 10
-	// maxBuffered is how much unwritten data commits may buffer before they wait for
-	// the flusher. It is twice the size of the largest sibling set.
-	maxBuffered = 64 << 20
-	// groupBytes is the size from which a group accepts no more frames.
-	groupBytes = 1 << 20
-	// keptBuffer is the largest capacity of a buffer that is kept for reuse, and
-	// keptBuffers how many are kept.
-	keptBuffer  = 2 * groupBytes
-	keptBuffers = 4
 	// maxFree is how many segment files are kept for reuse.
 	maxFree = 3
 	// zeroBytes is the size of the writes that fill a new file with zeros.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -25,16 +26,16 @@ func Open(o Options) (*Engine, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("lss: %w", err)
 	}
-	e := &Engine{o: o, index: newIndex(), flushed: make(chan struct{})}
+	e := &Engine{o: o, index: newIndex()}
 	e.disk = vfs.NewFailStop(o.FS, e.onFailure, o.Buckets...)
 	e.folder = folder{fs: e.disk, path: o.Folder}
-	e.work.L, e.spaceFreed.L = &e.mu, &e.mu
+	e.flusher = e.newFlusher()
 	e.files.worker, e.merger.worker = newWorker(), newWorker()
 	if err := e.start(); err != nil {
 		e.release()
 		return nil, fmt.Errorf("lss: %w", cmp.Or(e.failed(), err)) // later errors are consequences of the first one
 	}
-	go e.runFlusher()
+	go e.flusher.Run()
 	go e.files.run(e.manageFiles)
 	go e.merger.run(e.mergeAndScrub)
 	e.files.signal()
@@ -51,7 +52,7 @@ func (e *Engine) onFailure(err error) {
 	go func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.spaceFreed.Broadcast()
+		e.flusher.SpaceFreed()
 	}()
 }
 
@@ -162,10 +163,10 @@ type loadedSegment struct {
 	segment *segment
 	hint    hint // valid if hasHint
 	hasHint bool
-	spans   []span     // of a segment without a hint file
-	bytes   []byte     // content of the file, if the segment was not sealed
-	durable []position // from the frame headers; the log was durable up to them
-	valid   contents   // of a segment without a hint file
+	spans   []logframe.Span     // of a segment without a hint file
+	bytes   []byte              // content of the file, if the segment was not sealed
+	durable []logframe.Position // from the frame headers; the log was durable up to them
+	valid   logframe.Contents   // of a segment without a hint file
 }
 
 // minLoaders is the smallest number of segments that are read at once. So one can be
@@ -208,7 +209,7 @@ func (e *Engine) loadSegment(u manifestEntry) (*loadedSegment, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &loadedSegment{segment: &segment{manifestEntry: u, seed: newSalt(u.salt), file: f}}
+	l := &loadedSegment{segment: &segment{manifestEntry: u, seed: logframe.NewSalt(u.salt), file: f}}
 	info, err := f.Stat()
 	if err != nil {
 		return l, err
@@ -227,7 +228,7 @@ func (e *Engine) loadSegment(u manifestEntry) (*loadedSegment, error) {
 	if !segmentHeaderIntact(b, u.id, u.salt) {
 		e.o.Logger.Error("segment header is damaged; using the manifest instead", "segment", name)
 	}
-	l.spans, l.durable = parseFrames(b, l.segment.seed, u.end)
+	l.spans, l.durable = logframe.ParseFrames(b, l.segment.seed, u.end)
 	if u.end == 0 {
 		l.bytes = b
 	}
@@ -274,7 +275,7 @@ func (e *Engine) recoverSegments(all []*loadedSegment) error {
 	durable := make(map[uint32]uint32)
 	for _, l := range all {
 		for _, p := range l.durable {
-			durable[p.segment] = max(durable[p.segment], p.off)
+			durable[p.Segment] = max(durable[p.Segment], p.Off)
 		}
 		durable[l.segment.id] = max(durable[l.segment.id], l.segment.syncedEnd(marks))
 	}
@@ -307,11 +308,11 @@ func (l *loadedSegment) findRecords(durable uint32, marks synced.Marks) (err err
 		return nil
 	}
 	if l.bytes != nil {
-		l.spans = reparseEnd(l.spans, l.bytes, l.segment.seed, durable)
+		l.spans = logframe.ReparseEnd(l.spans, l.bytes, l.segment.seed, durable)
 	}
-	l.valid, err = recoverRecords(l.spans, durable)
-	if err != nil || l.valid.end < l.segment.syncedEnd(marks) {
-		return l.segment.lostFrom(l.valid.end)
+	l.valid, err = logframe.RecoverRecords(l.spans, durable)
+	if err != nil || l.valid.End < l.segment.syncedEnd(marks) {
+		return l.segment.lostFrom(l.valid.End)
 	}
 	l.spans = nil
 	return nil
@@ -326,23 +327,23 @@ func (l *loadedSegment) findRecords(durable uint32, marks synced.Marks) (err err
 func (e *Engine) recoverSegment(l *loadedSegment, durable uint32) error {
 	s, c, bytes := l.segment, l.valid, l.bytes
 	l.bytes = nil
-	if c.damaged > 0 {
-		e.damaged += uint64(c.damaged)
+	if c.Damaged > 0 {
+		e.damaged += uint64(c.Damaged)
 		e.o.Logger.Error("records are damaged; their keys have no value until they are written again",
-			"segment", segmentName(s.id), "records", c.damaged)
+			"segment", segmentName(s.id), "records", c.Damaged)
 	}
-	if len(c.records) == 0 {
+	if len(c.Records) == 0 {
 		s.retired = true
 		return nil
 	}
 	if s.end == 0 {
-		if from := max(durable, segmentHeaderBytes); from < c.end {
-			_, _ = s.file.WriteAt(bytes[from:c.end], int64(from)) // a failure is recorded by e.disk
+		if from := max(durable, logframe.SegmentHeaderBytes); from < c.End {
+			_, _ = s.file.WriteAt(bytes[from:c.End], int64(from)) // a failure is recorded by e.disk
 		}
 		_ = s.file.SyncData() // a failure is recorded by e.disk
 	}
-	s.size = c.end
-	l.hint = newHint(s.id, s.salt, s.size, c.records)
+	s.size = c.End
+	l.hint = newHint(s.id, s.salt, s.size, c.Records)
 	s.filter = newFilter(l.hint.records)
 	return e.folder.replace(hintName(s.id), l.hint.encode())
 }
@@ -364,12 +365,12 @@ func (e *Engine) buildIndex(all []*loadedSegment) {
 	e.setSegments(segments)
 	var keys arena
 	progress := newProgress(e.o.Logger, "records", total)
-	mergeRuns(runs, func(r record, s *segment, taken int) {
+	mergeRuns(runs, func(r logframe.Record, s *segment, taken int) {
 		progress.add(taken)
-		if r.kind == kindDelete {
+		if r.Kind == logframe.KindDelete {
 			return
 		}
-		key, p := keys.add(r.key), locationOf(r, s.id)
+		key, p := keys.add(r.Key), locationOf(r, s.id)
 		if p.damaged() {
 			e.o.OnDamage([]byte(key))
 		}
@@ -382,18 +383,18 @@ func (e *Engine) buildIndex(all []*loadedSegment) {
 // run has the remaining records of one segment, in key order.
 type run struct {
 	segment *segment
-	records []record
+	records []logframe.Record
 }
 
 // less orders runs by the key of their first record. For equal keys the record with the
 // larger sequence number comes first, and of two copies the one in the newer segment.
 func (r run) less(other run) bool {
 	a, b := &r.records[0], &other.records[0]
-	if a.key != b.key {
-		return a.key < b.key
+	if a.Key != b.Key {
+		return a.Key < b.Key
 	}
-	if a.seq != b.seq {
-		return a.seq > b.seq
+	if a.Seq != b.Seq {
+		return a.Seq > b.Seq
 	}
 	return r.segment.id > other.segment.id
 }
@@ -401,7 +402,7 @@ func (r run) less(other run) bool {
 // skipOlder skips records that are followed by a newer one of the same key. It returns
 // false if the run is empty.
 func (r *run) skipOlder() bool {
-	for len(r.records) > 1 && r.records[0].key == r.records[1].key {
+	for len(r.records) > 1 && r.records[0].Key == r.records[1].Key {
 		r.records = r.records[1:]
 	}
 	return len(r.records) > 0
@@ -409,7 +410,7 @@ func (r *run) skipOlder() bool {
 
 // mergeRuns calls f with the latest record of each key, in key order. taken is the
 // number of records that were processed since the last call.
-func mergeRuns(runs []run, f func(r record, s *segment, taken int)) {
+func mergeRuns(runs []run, f func(r logframe.Record, s *segment, taken int)) {
 	heap := runs[:0]
 	for _, r := range runs {
 		if r.skipOlder() {
@@ -425,9 +426,9 @@ func mergeRuns(runs []run, f func(r record, s *segment, taken int)) {
 	for len(heap) > 0 {
 		top := &heap[0]
 		taken++
-		if r := top.records[0]; first || r.key != last {
+		if r := top.records[0]; first || r.Key != last {
 			f(r, top.segment, taken)
-			first, last, taken = false, r.key, 0
+			first, last, taken = false, r.Key, 0
 		}
 		top.records = top.records[1:]
 		if !top.skipOlder() {

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"hash/crc32"
 	"io"
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -28,12 +29,12 @@ import (
 type scrubber struct {
 	// Only the merger's goroutine uses these fields.
 
-	at        position    // the current segment and the next frame; offset 0 is the header
-	reader    scrubReader // reads the current segment
-	damaged   bool        // the current segment is damaged
-	nextStep  time.Time   // time of the next step
-	timer     *time.Timer // signals the merger at nextStep
-	passStart time.Time   // when the pass began, or when the engine was opened
+	at        logframe.Position // the current segment and the next frame; offset 0 is the header
+	reader    scrubReader       // reads the current segment
+	damaged   bool              // the current segment is damaged
+	nextStep  time.Time         // time of the next step
+	timer     *time.Timer       // signals the merger at nextStep
+	passStart time.Time         // when the pass began, or when the engine was opened
 }
 
 func (s *scrubber) stop() {
@@ -98,7 +99,7 @@ func (e *Engine) sealedByAge() (sealed []*segment, total int64) {
 
 // scrubStart returns the segment at which scrubbing starts, and the time at which a
 // scrubber that ran all the time would have begun with it.
-func (e *Engine) scrubStart(now time.Time) (position, time.Time) {
+func (e *Engine) scrubStart(now time.Time) (logframe.Position, time.Time) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	sealed, total := e.sealedByAge()
@@ -106,11 +107,11 @@ func (e *Engine) scrubStart(now time.Time) (position, time.Time) {
 	offset := int64(float64(total) * passed)
 	for _, s := range sealed {
 		if offset < int64(s.size) {
-			return position{segment: s.id}, now.Add(-e.scrubDuration(offset, total))
+			return logframe.Position{Segment: s.id}, now.Add(-e.scrubDuration(offset, total))
 		}
 		offset -= int64(s.size)
 	}
-	return position{}, now
+	return logframe.Position{}, now
 }
 
 // scrubDuration returns the planned time for n of total bytes.
@@ -125,10 +126,10 @@ func (e *Engine) scrubProgress() float64 {
 	read := int64(0)
 	for _, s := range sealed {
 		switch at := e.scrubber.at; {
-		case s.id < at.segment:
+		case s.id < at.Segment:
 			read += int64(s.size)
-		case s.id == at.segment:
-			read += int64(at.off)
+		case s.id == at.Segment:
+			read += int64(at.Off)
 		}
 	}
 	return float64(read) / float64(max(1, total))
@@ -145,10 +146,10 @@ func (e *Engine) scrubSegment() (s *segment, set *segmentSet, total int64) {
 	if len(sealed) == 0 {
 		return nil, nil, 0
 	}
-	i, _ := slices.BinarySearchFunc(sealed, sc.at.segment, func(s *segment, id uint32) int { return cmp.Compare(s.id, id) })
+	i, _ := slices.BinarySearchFunc(sealed, sc.at.Segment, func(s *segment, id uint32) int { return cmp.Compare(s.id, id) })
 	s = sealed[i%len(sealed)]
-	if s.id != sc.at.segment {
-		sc.at, sc.damaged = position{segment: s.id}, false
+	if s.id != sc.at.Segment {
+		sc.at, sc.damaged = logframe.Position{Segment: s.id}, false
 	}
 	if sc.reader.segment != s {
 		sc.reader = scrubReader{segment: s, admit: func(bytes int) bool { return e.o.Background.Step(bytes, e.merger.quit) }}
@@ -160,27 +161,27 @@ func (e *Engine) scrubSegment() (s *segment, set *segmentSet, total int64) {
 // frame. It returns the number of bytes read. ok is false if the engine closes.
 func (e *Engine) scrubStep(s *segment) (n int64, ok bool) {
 	sc := &e.scrubber
-	r, from := &sc.reader, sc.at.off
-	if sc.at.off == 0 {
+	r, from := &sc.reader, sc.at.Off
+	if sc.at.Off == 0 {
 		e.scrubHeader(s, r)
-		sc.at.off = segmentHeaderBytes
+		sc.at.Off = logframe.SegmentHeaderBytes
 	}
-	for sc.at.off < s.size && sc.at.off-from < scrubBytes && !r.closing {
-		end, err := e.scrubFrame(r, sc.at.off)
+	for sc.at.Off < s.size && sc.at.Off-from < scrubBytes && !r.closing {
+		end, err := e.scrubFrame(r, sc.at.Off)
 		if r.closing {
 			break
 		}
 		if err != nil {
-			e.reportScrubDamage(s, "a frame is damaged outside of its values", sc.at.off, err)
+			e.reportScrubDamage(s, "a frame is damaged outside of its values", sc.at.Off, err)
 			end = s.size // the merge verifies the live values in the rest
 		}
-		sc.at.off = end
+		sc.at.Off = end
 	}
 	if r.closing {
 		return 0, false
 	}
-	n = int64(sc.at.off - from)
-	if sc.at.off >= s.size {
+	n = int64(sc.at.Off - from)
+	if sc.at.Off >= s.size {
 		e.finishScrubSegment(s)
 	}
 	return n, true
@@ -199,9 +200,9 @@ func (e *Engine) finishScrubSegment(s *segment) {
 	}
 	stats := e.scrubStats
 	e.mu.Unlock()
-	sc.at, sc.reader, sc.damaged = position{segment: s.id + 1}, scrubReader{}, false
+	sc.at, sc.reader, sc.damaged = logframe.Position{Segment: s.id + 1}, scrubReader{}, false
 	if last {
-		sc.at.segment = 0
+		sc.at.Segment = 0
 		e.o.Logger.Info("scrub pass finished",
 			"took", time.Since(sc.passStart), "bytes_since_start", stats.Bytes, "damaged_since_start", stats.Found)
 		sc.passStart = time.Now()
@@ -230,7 +231,7 @@ var (
 
 // scrubHeader verifies the header of a segment and its hint file.
 func (e *Engine) scrubHeader(s *segment, r *scrubReader) {
-	if b, err := r.bytes(0, segmentHeaderBytes); err != nil || !segmentHeaderIntact(b, s.id, s.salt) {
+	if b, err := r.bytes(0, logframe.SegmentHeaderBytes); err != nil || !segmentHeaderIntact(b, s.id, s.salt) {
 		if !r.closing {
 			e.reportScrubDamage(s, "the header is damaged", 0, cmp.Or(err, errHeader))
 		}
@@ -263,24 +264,24 @@ func (e *Engine) scrubManifest() {
 // An error means that something other than a value is damaged.
 func (e *Engine) scrubFrame(r *scrubReader, off uint32) (end uint32, err error) {
 	s := r.segment
-	b, err := r.bytes(off, headerBytes)
+	b, err := r.bytes(off, logframe.HeaderBytes)
 	if err != nil {
 		return 0, err
 	}
-	h, ok := parseHeader(b, s.seed, off)
-	if !ok || uint64(off)+h.bytes() > uint64(s.size) {
+	h, ok := logframe.ParseHeader(b, s.seed, off)
+	if !ok || uint64(off)+h.Bytes() > uint64(s.size) {
 		return 0, errFrame
 	}
-	end = off + uint32(h.bytes())
-	values := off + headerBytes + h.tableBytes
-	if b, err = r.bytes(off+headerBytes, h.tableBytes); err != nil {
+	end = off + uint32(h.Bytes())
+	values := off + logframe.HeaderBytes + h.TableBytes
+	if b, err = r.bytes(off+logframe.HeaderBytes, h.TableBytes); err != nil {
 		return 0, err
 	}
-	if s.seed.sum(off, b) != h.tableSum {
+	if s.seed.Sum(off, b) != h.TableSum {
 		return 0, errFrame
 	}
-	records, valueBytes, err := readTable(b, h.base, values)
-	if err != nil || valueBytes != uint64(h.valueBytes) {
+	records, valueBytes, err := logframe.ReadTable(b, h.Base, values)
+	if err != nil || valueBytes != uint64(h.ValueBytes) {
 		return 0, errFrame
 	}
 	for i := range records {
@@ -291,22 +292,22 @@ func (e *Engine) scrubFrame(r *scrubReader, off uint32) (end uint32, err error) 
 
 // scrubValue verifies the value of a record. If it is damaged and current, its key is
 // marked as damaged.
-func (e *Engine) scrubValue(p *scrubReader, r *record) {
-	if r.kind != kindSet || p.closing {
+func (e *Engine) scrubValue(p *scrubReader, r *logframe.Record) {
+	if r.Kind != logframe.KindSet || p.closing {
 		return
 	}
-	sum, err := p.sum(r.off, r.size)
-	if p.closing || err == nil && sum == r.sum {
+	sum, err := p.sum(r.Off, r.Size)
+	if p.closing || err == nil && sum == r.Sum {
 		return
 	}
 	at := locationOf(*r, p.segment.id)
-	if err = cmp.Or(err, errChecksum); e.isCurrent(r.key, at) {
+	if err = cmp.Or(err, errChecksum); e.isCurrent(r.Key, at) {
 		e.scrubber.damaged = true
 		e.countScrubDamage()
-		e.markDamaged(indexEntry{key: r.key, location: at}, err)
+		e.markDamaged(indexEntry{key: r.Key, location: at}, err)
 		return
 	}
-	e.reportScrubDamage(p.segment, "a replaced value is damaged", r.off, err)
+	e.reportScrubDamage(p.segment, "a replaced value is damaged", r.Off, err)
 }
 
 // isCurrent reports whether at is the location of the key's current record.
@@ -318,22 +319,22 @@ func (e *Engine) isCurrent(key string, l location) bool {
 }
 
 // scrubFrameEnd verifies the second table, the padding and the footer of a frame.
-func scrubFrameEnd(r *scrubReader, off, end uint32, h header) error {
+func scrubFrameEnd(r *scrubReader, off, end uint32, h logframe.Header) error {
 	s := r.segment
-	second := off + headerBytes + h.tableBytes + h.valueBytes
-	b, err := r.bytes(second, h.tableBytes)
+	second := off + logframe.HeaderBytes + h.TableBytes + h.ValueBytes
+	b, err := r.bytes(second, h.TableBytes)
 	if err != nil {
 		return err
 	}
-	if s.seed.sum(off, b) != h.tableSum {
+	if s.seed.Sum(off, b) != h.TableSum {
 		return errFrame
 	}
-	if b, err = r.bytes(second+h.tableBytes, end-second-h.tableBytes); err != nil {
+	if b, err = r.bytes(second+h.TableBytes, end-second-h.TableBytes); err != nil {
 		return err
 	}
-	padding, last := b[:len(b)-footerBytes], b[len(b)-footerBytes:]
-	ft, ok := parseFooter(last, s.seed, end)
-	if !ok || ft != (footer{base: h.base, start: off, tableBytes: h.tableBytes, tableSum: h.tableSum}) || bytes.Count(padding, []byte{0}) < len(padding) {
+	padding, last := b[:len(b)-logframe.FooterBytes], b[len(b)-logframe.FooterBytes:]
+	ft, ok := logframe.ParseFooter(last, s.seed, end)
+	if !ok || ft != (logframe.Footer{Base: h.Base, Start: off, TableBytes: h.TableBytes, TableSum: h.TableSum}) || bytes.Count(padding, []byte{0}) < len(padding) {
 		return errFrame
 	}
 	return nil
@@ -402,14 +403,14 @@ func (r *scrubReader) dropCache(end int64) {
 
 // sum returns the checksum of the n bytes at offset off.
 func (r *scrubReader) sum(off, n uint32) (uint32, error) {
-	sum := r.segment.seed.sum(off, nil)
+	sum := r.segment.seed.Sum(off, nil)
 	for n > 0 {
 		part := min(n, scrubBytes)
 		b, err := r.bytes(off, part)
 		if err != nil {
 			return 0, err
 		}
-		sum = crc32.Update(sum, castagnoli, b)
+		sum = synced.Checksum(sum, b)
 		off, n = off+part, n-part
 	}
 	return sum, nil

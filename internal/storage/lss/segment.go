@@ -9,13 +9,14 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
 // segment is a part of the log in a file of its own.
 type segment struct {
 	manifestEntry
-	seed salt
+	seed logframe.Salt
 	file vfs.File
 	// fileBytes is the size of the file. It grows if a single batch is larger than a
 	// segment.
@@ -26,16 +27,16 @@ type segment struct {
 
 	// The engine's mu guards the fields below.
 
-	size      uint32   // offset of the next frame
-	liveBytes int64    // bytes of the records that are current
-	records   []record // in log order; nil when the segment is sealed
-	minSeq    uint64   // smallest sequence number of its records
-	filter    filter   // of its keys; nil until the segment is sealed
-	flushed   bool     // the segment is full, and all of it is durable
-	sealed    bool     // the segment has a hint file and never changes again
-	setCount  int      // number of segment sets that contain it
-	retired   bool     // it has no current records; its file can be reused
-	damaged   bool     // scrubbing found damage in it or in its hint file
+	size      uint32            // offset of the next frame
+	liveBytes int64             // bytes of the records that are current
+	records   []logframe.Record // in log order; nil when the segment is sealed
+	minSeq    uint64            // smallest sequence number of its records
+	filter    filter            // of its keys; nil until the segment is sealed
+	flushed   bool              // the segment is full, and all of it is durable
+	sealed    bool              // the segment has a hint file and never changes again
+	setCount  int               // number of segment sets that contain it
+	retired   bool              // it has no current records; its file can be reused
+	damaged   bool              // scrubbing found damage in it or in its hint file
 }
 
 // grow increases fileBytes to end if the file was shorter.
@@ -51,7 +52,7 @@ func (s *segment) read(i location) ([]byte, error) {
 	if err := s.readAt(b, i.off); err != nil {
 		return nil, err
 	}
-	if s.seed.sum(i.off, b) != i.sum {
+	if s.seed.Sum(i.off, b) != i.sum {
 		return nil, errChecksum
 	}
 	return b, nil
@@ -148,10 +149,10 @@ const (
 	filterProbes = 8
 )
 
-func newFilter(records []record) filter {
+func newFilter(records []logframe.Record) filter {
 	f := make(filter, (len(records)*filterBits+63)/64)
 	for i := range records {
-		f.visitBits(records[i].key, func(word int, bit uint64) bool {
+		f.visitBits(records[i].Key, func(word int, bit uint64) bool {
 			f[word] |= bit
 			return true
 		})

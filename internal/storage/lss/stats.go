@@ -18,8 +18,8 @@ func (e *Engine) Stats() storage.Stats {
 	defer e.mu.RUnlock()
 	stats.Keys = int64(e.index.Len())
 	stats.MemoryBytes = e.keyBytes + stats.Keys*indexEntryBytes
-	for _, g := range e.queue {
-		stats.MemoryBytes += int64(cap(g.buf))
+	for _, g := range e.flusher.Groups() {
+		stats.MemoryBytes += int64(cap(g.Content.Frames))
 	}
 	for _, b := range e.spareBuffers {
 		stats.MemoryBytes += int64(cap(b))
@@ -37,7 +37,7 @@ func (e *Engine) Stats() storage.Stats {
 	if e.next != nil {
 		stats.DiskBytes += e.next.fileBytes.Load()
 	}
-	stats.Stalls, stats.Stalled = e.stalls, e.stallTime
+	stats.Stalls, stats.Stalled = e.flusher.Stalls().Count, e.flusher.Stalls().Spent
 	stats.Damaged, stats.Scrub = e.damaged, e.scrubStats
 	return stats
 }
