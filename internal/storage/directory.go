@@ -143,10 +143,10 @@ func (d directory) inspect() (contents, error) {
 // isUnfinishedStart reports whether the folders were created by a first start that did
 // not finish. Such a start first writes the unfinished identity, with the engine whose
 // folder it will create. An interrupted migration leaves the same file, but beside data
-// of another engine.
+// of another engine. An interrupted markLogged leaves it with a format that no new directory has.
 func (d directory) isUnfinishedStart(folders map[string]bool) bool {
 	i, err := d.read(unfinishedIdentityName)
-	return err == nil && len(folders) == 1 && folders[i.Engine]
+	return err == nil && len(folders) == 1 && folders[i.Engine] && i.Format < FormatLogged
 }
 
 func isEngine(name string, drivers []Driver) bool {
@@ -236,6 +236,23 @@ func (d directory) complete() error {
 		return fmt.Errorf("identity of the data directory: %w", err)
 	}
 	return d.sync(d.path)
+}
+
+// replaceIdentity replaces the identity of a complete directory in one atomic step.
+func (d directory) replaceIdentity(i Identity) error {
+	if err := d.write(unfinishedIdentityName, i); err != nil {
+		return err
+	}
+	return d.complete()
+}
+
+// markLogged makes older programs refuse the directory, because they would overlook its log.
+func (d directory) markLogged(i Identity) error {
+	if i.Format >= FormatLogged {
+		return nil
+	}
+	i.Format = FormatLogged
+	return d.replaceIdentity(i)
 }
 
 // write writes an identity to the file with this name, and makes it durable.

@@ -19,8 +19,10 @@ const (
 	FormatPlain = 1
 	// FormatLayered has compressed records, and may be encrypted.
 	FormatLayered = 2
+	// FormatLogged may have the log of package writeback.
+	FormatLogged = 3
 	// Format is the newest version that this program knows.
-	Format = FormatLayered
+	Format = FormatLogged
 )
 
 // encryptedSuffix ends the name of an engine whose files are encrypted.
@@ -53,7 +55,7 @@ func (d *Driver) format() int {
 }
 
 // Identity describes the data directory of a node. It is created with the directory.
-// Only a migration changes it, and only the engine and the format.
+// A migration changes the engine and the format, and Options.MarkLogged changes the format.
 type Identity struct {
 	Format int
 	Engine string

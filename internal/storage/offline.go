@@ -169,10 +169,7 @@ func (h *Offline) Switch() (kept string, err error) {
 		return "", err
 	}
 	i.Engine, i.Format = m.To, driver.format()
-	if err := h.dir.write(unfinishedIdentityName, i); err != nil {
-		return "", err
-	}
-	if err := h.dir.complete(); err != nil {
+	if err := h.dir.replaceIdentity(i); err != nil {
 		return "", err
 	}
 	h.found.identity = i

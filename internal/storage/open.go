@@ -135,6 +135,7 @@ func (d directory) reopen(found contents, driver Driver, o Options) (Engine, err
 		return nil, err
 	}
 	o.Compress = i.Format >= FormatLayered
+	o.MarkLogged = func() error { return d.markLogged(i) }
 	return driver.Open(d.join(driver.Name), false, o)
 }
 
@@ -166,6 +167,7 @@ func (d directory) create(found contents, identity Identity, driver Driver, o Op
 		return nil, err
 	}
 	o.Compress = identity.Format >= FormatLayered
+	o.MarkLogged = func() error { return d.markLogged(identity) }
 	engine, err := driver.Open(d.join(driver.Name), true, o)
 	if err != nil {
 		return nil, err

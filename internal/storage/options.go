@@ -37,6 +37,11 @@ type Options struct {
 	// Compress says that new records may be compressed. Open sets it, because earlier programs
 	// cannot read them.
 	Compress bool
+	// MayLog, if not nil, reports whether no older program will use the directory again. Then pebble begins a log of its own.
+	// Commit calls it, so it must not block.
+	MayLog func() bool
+	// MarkLogged gives the directory FormatLogged. Open sets it.
+	MarkLogged func() error
 	// CacheBytes is the size of the block cache, for engines that have one. 0 means
 	// DefaultCacheBytes.
 	CacheBytes int64
@@ -129,6 +134,12 @@ func (o Options) WithDefaults() Options {
 	}
 	if o.OnDamage == nil {
 		o.OnDamage = func([]byte) {}
+	}
+	if o.MayLog == nil {
+		o.MayLog = func() bool { return false }
+	}
+	if o.MarkLogged == nil {
+		o.MarkLogged = func() error { return nil }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -172,7 +172,14 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
 	o.Discard, o.OnKept = s.discard, p.noteKept
+	o.MayLog = s.hasEndedUpgrade
 	return o
+}
+
+// hasEndedUpgrade reports whether the cluster refuses the programs that do not know the log in front of pebble.
+func (s *Service) hasEndedUpgrade() bool {
+	p := s.parts.Load()
+	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatTransactions
 }
 
 // Throttled reports whether requests are so slow that background work is reduced.

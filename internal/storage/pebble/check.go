@@ -60,6 +60,7 @@ type checker struct {
 	fs          vfs.FS
 	disk        *vfs.FailStop // receives fatal errors, for which pebble would end the process
 	x           storage.Examiner
+	logged      []core.Write // the writes that are not written back
 	done, total int64
 }
 
@@ -118,9 +119,11 @@ func (c *checker) checkLogs(names []string) error {
 	if err != nil {
 		return err
 	}
-	if err := (startCheck{fs: c.fs, dir: c.dir, marks: marks}).run(); err != nil {
+	found, err := startCheck{fs: c.fs, dir: c.dir, marks: marks}.run()
+	if err != nil {
 		return storage.ReportRefusal(c.x, err)
 	}
+	c.logged = found.Latest()
 	current := ""
 	for _, name := range names { // the last marker is valid
 		if rest, ok := strings.CutPrefix(name, markerPrefix+"manifest."); ok {
@@ -166,19 +169,16 @@ func (c *checker) reportPairs(db *pebble.DB) error {
 		return err
 	}
 	unreported := int64(0)
-	for ok := iter.First(); ok; ok = iter.Next() {
-		value, err := iter.ValueAndErr()
-		if err != nil {
-			return errors.Join(err, iter.Close())
-		}
-		c.x.Pair(iter.Key(), value)
-		if unreported += int64(len(iter.Key()) + len(value)); unreported > c.total/progressSteps {
-			read, _ := db.EstimateDiskUsage([]byte{}, iter.Key()) // the iterator meets the same errors
+	err = eachPair(iter, c.logged, func(key, value []byte) bool {
+		c.x.Pair(key, value)
+		if unreported += int64(len(key) + len(value)); unreported > c.total/progressSteps {
+			read, _ := db.EstimateDiskUsage([]byte{}, key) // the iterator meets the same errors
 			c.x.Progress(min(c.total, c.done+int64(read/2)), c.total)
 			unreported = 0
 		}
-	}
-	if err := iter.Close(); err != nil {
+		return true
+	})
+	if err != nil {
 		return err
 	}
 	c.x.Progress(c.total, c.total)

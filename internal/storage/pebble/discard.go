@@ -26,6 +26,7 @@ const (
 // damageState is what a start has done about damaged tables.
 type damageState struct {
 	discarding bool     // the store is open only to discard keys
+	opened     bool     // this start has opened the store for that
 	found      uint64   // damaged tables
 	staying    []string // the tables whose damage stays
 	refusal    error    // why it stays
@@ -52,6 +53,8 @@ func (o *Options) discardDamage() error {
 	}
 	quiet := *o
 	quiet.damage.discarding, quiet.ScrubInterval, quiet.OnKept = true, 0, nil
+	quiet.MayLog = nil // the log would bring excised keys back
+	o.damage.opened = true
 	e, err := Open(quiet)
 	if err != nil {
 		return err

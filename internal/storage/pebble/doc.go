@@ -3,7 +3,10 @@
 //
 // # Group commit
 //
-// Commit applies its batch and returns, without waiting for the log. Pebble's log
+// Commits go to the log of package writeback, and reach pebble as sorted tables (log.go). Older programs would overlook that log,
+// so it begins only when storage.Options.MayLog allows it.
+//
+// Until then, Commit gives its batch to pebble, and returns without waiting. Pebble's log
 // writer syncs all batches together that arrived during the previous sync. One
 // goroutine, the completer, takes the batches in commit order, waits until each is
 // synced, and calls its done function. So all shards of a node share the fsyncs, and

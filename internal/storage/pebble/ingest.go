@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
 
 const (
@@ -39,11 +40,13 @@ type ingester struct {
 	disk    *vfs.FailStop
 	filter  *keyFilter
 	folder  string
-	writers sstable.WriterOptions
+	log     *writeback.Log
 	files   atomic.Uint64 // the number of the latest one
 	work    sync.WaitGroup
 	turn    chan struct{} // has an element while a table is installed
 	closing chan struct{}
+
+	firstLevel, lastLevel sstable.WriterOptions
 
 	mu      sync.Mutex                // is held to replace running
 	running atomic.Pointer[[]*ingest] // immutable
@@ -55,12 +58,13 @@ type ingest struct {
 	ended chan struct{}
 }
 
-func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop, filter *keyFilter) *ingester {
+func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop, filter *keyFilter, log *writeback.Log) *ingester {
 	library := o.pebbleOptions(disk, nil, new(stallCounter), new(atomic.Bool))
 	library.EnsureDefaults()
 	g := &ingester{
-		db: db, disk: disk, filter: filter, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
-		writers: library.MakeWriterOptions(len(library.Levels)-1, db.TableFormat()),
+		db: db, disk: disk, filter: filter, log: log, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
+		firstLevel: library.MakeWriterOptions(0, db.TableFormat()),
+		lastLevel:  library.MakeWriterOptions(len(library.Levels)-1, db.TableFormat()),
 	}
 	g.running.Store(new([]*ingest))
 	return g
@@ -115,13 +119,14 @@ func (g *ingester) begin(batch []core.Write, done func(error)) {
 
 // ingest replaces a range of the store by a table with its pairs and those of a sorted batch.
 func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
-	path := g.disk.PathJoin(g.folder, fmt.Sprintf("temporary.%06d%s", g.files.Add(1), tempSuffix))
-	f, err := g.disk.Create(path, pebblefs.WriteCategoryUnspecified)
+	if err := g.log.Settle(fromPebbleKey(span.Start), fromPebbleKey(span.End)); err != nil {
+		return err
+	}
+	path := g.newPath()
+	table, err := g.createTable(path, g.lastLevel)
 	if err != nil {
 		return err
 	}
-	f = pebblefs.NewSyncingFile(f, pebblefs.SyncingFileOptions{BytesPerSync: bytesPerSync})
-	table := sstable.NewWriter(objstorageprovider.NewFileWritable(f), g.writers)
 	if err := cmp.Or(g.fill(table, batch, span), table.Close()); err != nil {
 		return err
 	}
@@ -129,21 +134,38 @@ func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
 	if err := g.db.LogData(nil, pebble.Sync); err != nil {
 		return err
 	}
-	g.filter.addDuring(batch, func() { err = g.install(path, span) })
+	g.filter.addDuring(slices.Values(batch), func() {
+		err = g.install(func() error {
+			_, err := g.db.IngestAndExcise(context.Background(), []string{path}, nil, nil, span)
+			return err
+		})
+	})
 	return err
 }
 
-// install replaces a range of the store by a table. It waits for a flush that runs, which it would cancel. Also, if several
+func (g *ingester) newPath() string {
+	return g.disk.PathJoin(g.folder, fmt.Sprintf("temporary.%06d%s", g.files.Add(1), tempSuffix))
+}
+
+func (g *ingester) createTable(path string, level sstable.WriterOptions) (*sstable.Writer, error) {
+	f, err := g.disk.Create(path, pebblefs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	f = pebblefs.NewSyncingFile(f, pebblefs.SyncingFileOptions{BytesPerSync: bytesPerSync})
+	return sstable.NewWriter(objstorageprovider.NewFileWritable(f), level), nil
+}
+
+// install calls add, which gives tables to pebble. It waits for a flush that runs, which it would cancel. Also, if several
 // tables queued behind a flush, pebble would let all commits wait for it.
-func (g *ingester) install(path string, span pebble.KeyRange) error {
+func (g *ingester) install(add func() error) error {
 	g.turn <- struct{}{}
 	defer func() { <-g.turn }()
 	g.await(nil, func(m *pebble.Metrics) bool { return m.Flush.NumInProgress == 0 })
 	if err := g.disk.Err(); err != nil {
 		return err
 	}
-	_, err := g.db.IngestAndExcise(context.Background(), []string{path}, nil, nil, span)
-	return err
+	return add()
 }
 
 // fill writes a sorted batch to a table, and the other pairs that the store has in its range.

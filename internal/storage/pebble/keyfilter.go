@@ -1,8 +1,9 @@
 package pebble
 
 import (
-	"cmp"
 	"context"
+	"iter"
+	"math"
 	"math/bits"
 	"sync/atomic"
 
@@ -29,7 +30,7 @@ const (
 	overflowBackoff = 16
 )
 
-// keyFilter is a Bloom filter of all data keys, so that the write of a new key needs no lookup in the memtables and tables.
+// keyFilter is a Bloom filter of all data keys that pebble has, so that the write of a new key needs no lookup in the memtables and tables.
 //
 // A scan builds the filter when lookups of missing keys have cost as much as that scan will. The same rule replaces a filter
 // that has filled up with removed keys.
@@ -68,12 +69,12 @@ func (s *keySet) add(key []byte) {
 }
 
 // addBatch adds the data keys that a batch stores. s may be nil.
-func (s *keySet) addBatch(batch []core.Write) {
+func (s *keySet) addBatch(batch iter.Seq[core.Write]) {
 	if s == nil {
 		return
 	}
-	for i := range batch {
-		if w := &batch[i]; !w.Delete && core.IsDataKey(w.Key) {
+	for w := range batch {
+		if !w.Delete && core.IsDataKey(w.Key) {
 			s.add(w.Key)
 		}
 	}
@@ -81,7 +82,7 @@ func (s *keySet) addBatch(batch []core.Write) {
 
 // addDuring adds the keys of a batch, and calls write, which makes the batch visible. A scan that begins meanwhile may miss the
 // batch, so the set of that scan gets the keys too.
-func (f *keyFilter) addDuring(batch []core.Write, write func()) {
+func (f *keyFilter) addDuring(batch iter.Seq[core.Write], write func()) {
 	before := f.current.Load()
 	before.addBatch(batch)
 	write()
@@ -133,36 +134,22 @@ func (f *keyFilter) build(ctx context.Context) {
 func (f *keyFilter) scan(ctx context.Context, s *keySet) bool {
 	defer f.background.Done()
 	free := keysPerWord * f.words
-	add := func(key []byte) {
+	add := func(key, _ []byte) bool {
 		s.add(key)
 		free--
+		return true
 	}
 	for from, to := core.AllData(); from != nil; {
 		if !f.background.Step(scanStepBytes, ctx.Done()) {
 			return false
 		}
-		var err error
-		if from, err = scanKeys(f.db, from, to, add); err != nil || free < 0 {
+		stored, err := f.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+		if err != nil {
+			return false
+		}
+		if from, err = scanWithin(core.Limit{Keys: math.MaxInt, Bytes: scanStepBytes}, stored, nil, add); err != nil || free < 0 {
 			return false
 		}
 	}
 	return true
-}
-
-// scanKeys calls visit for the keys of the first scanStepBytes in [from, to). next is where to go on, or nil at the end.
-func scanKeys(db *pebble.DB, from, to []byte, visit func(key []byte)) (next []byte, err error) {
-	iter, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = cmp.Or(err, iter.Close()) }()
-	for bytes, ok := 0, iter.First(); ok; ok = iter.Next() {
-		if bytes >= scanStepBytes {
-			return clone(iter.Key()), nil
-		}
-		visit(iter.Key())
-		value := iter.LazyValue()
-		bytes += len(iter.Key()) + value.Len()
-	}
-	return nil, iter.Error()
 }

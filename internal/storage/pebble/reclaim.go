@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
 
 const (
@@ -31,6 +32,7 @@ const (
 // removed records by their positions, and compacts only the pieces that had many.
 type reclaimer struct {
 	db         *pebble.DB
+	log        *writeback.Log
 	background storage.Background
 	active     *atomic.Bool // a compaction of the reclaimer runs; see gentleFS
 	garbage    atomic.Int64 // the estimated bytes of replaced data in the tables
@@ -41,8 +43,8 @@ type reclaimer struct {
 	removed [1 << (64 - arcShift)]atomic.Int64 // the bytes of removed ordinary records, for each arc of the ring
 }
 
-func newReclaimer(db *pebble.DB, b storage.Background, minimum int64, active *atomic.Bool) *reclaimer {
-	r := &reclaimer{db: db, background: b, active: active, minimum: minimum, due: make(chan struct{}, 1)}
+func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minimum int64, active *atomic.Bool) *reclaimer {
+	r := &reclaimer{db: db, log: log, background: b, active: active, minimum: minimum, due: make(chan struct{}, 1)}
 	r.enough.Store(minimum)
 	return r
 }
@@ -71,6 +73,9 @@ func (r *reclaimer) count(batch []core.Write) {
 // reclaim compacts all records if there is enough garbage, and otherwise the pieces with many removed ones. It returns false
 // if ctx has ended, or the engine has failed.
 func (r *reclaimer) reclaim(ctx context.Context) bool {
+	if r.log.Settle(nil, nil) != nil { // a compaction must find the writes that have made the garbage
+		return false
+	}
 	ordinary, err := r.db.EstimateDiskUsage(core.AllData())
 	if err != nil {
 		return false

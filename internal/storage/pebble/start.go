@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
 
 // maxRecordFileBytes is more than any log or manifest has.
@@ -20,25 +21,33 @@ const maxRecordFileBytes = 4 << 30
 
 // checkStart returns a storage.Refusal if the store has lost synced data other than tables. Pebble itself takes an invalid
 // record for the end of its file, and then removes the tables and logs that it no longer knows.
-func (o Options) checkStart() error {
+func (o Options) checkStart() (*writeback.Found, error) {
 	if o.Create {
-		return nil
+		return new(writeback.Found), nil
 	}
 	marks, err := synced.Read(o.FS, o.Folder, o.LogNote)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return startCheck{fs: o.FS, dir: o.Folder, marks: marks}.run()
 }
 
-// startCheck verifies the files that pebble reads at a start. It changes nothing.
+// startCheck verifies the files that a start reads. It changes nothing.
 type startCheck struct {
 	fs    vfs.FS
 	dir   string
 	marks synced.Marks
 }
 
-func (c startCheck) run() error {
+// run returns the content of the log in front of pebble.
+func (c startCheck) run() (*writeback.Found, error) {
+	if err := c.checkPebble(); err != nil {
+		return nil, err
+	}
+	return writeback.Read(writeback.Folder{FS: c.fs, Path: c.dir}, c.marks)
+}
+
+func (c startCheck) checkPebble() error {
 	store, err := pebble.Peek(c.dir, c.fs)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
 
 // stallCounter counts how often and how long pebble made commits wait, by the first
@@ -17,6 +18,9 @@ type stallCounter struct {
 	counts [storage.StallReasons]storage.Stalls
 	reason storage.StallReason
 	since  time.Time // start of the current stall; zero if there is none
+
+	ofLog     storage.Stalls      // the stalls of the log that are in counts
+	logReason storage.StallReason // of its further stalls
 }
 
 func (s *stallCounter) begin(i pebble.WriteStallBeginInfo) {
@@ -40,6 +44,22 @@ func (s *stallCounter) end() {
 	defer s.mu.Unlock()
 	s.counts[s.reason].Spent += time.Since(s.since)
 	s.since = time.Time{}
+}
+
+// addLog adds the new stalls of the log to the counts. The caller holds s.mu.
+func (s *stallCounter) addLog(log *writeback.Log) {
+	all := log.Stalls()
+	s.counts[s.logReason].Count += all.Count - s.ofLog.Count
+	s.counts[s.logReason].Spent += all.Spent - s.ofLog.Spent
+	s.ofLog = all
+}
+
+// countLogStalls sets the reason for the next stalls of the log.
+func (e *Engine) countLogStalls(reason storage.StallReason) {
+	e.stalls.mu.Lock()
+	defer e.stalls.mu.Unlock()
+	e.stalls.addLog(e.log)
+	e.stalls.logReason = reason
 }
 
 // addTo adds the counts to stats, including the current stall.
@@ -80,6 +100,10 @@ func (e *Engine) Stats() storage.Stats {
 		Level0:         m.Levels[0].TablesCount,
 		Scrub:          e.scrubber.progress(),
 	}
+	e.log.AddStats(&stats)
+	e.stalls.mu.Lock()
+	e.stalls.addLog(e.log)
+	e.stalls.mu.Unlock()
 	e.stalls.addTo(&stats)
 	return stats
 }

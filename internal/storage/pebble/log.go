@@ -1,0 +1,130 @@
+package pebble
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
+)
+
+const (
+	// A segment of the log takes 1/segmentCacheShare of the cache, between the size of a memtable and maxSegmentBytes. A start
+	// replays up to two segments.
+	segmentCacheShare = 8
+	maxSegmentBytes   = 32 << 20
+	// It takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes.
+	segmentDiskShare = 64
+	minSegmentBytes  = 1 << 20
+	// writeBackTableBytes is the size of the keys and values at which a write-back begins another table. With several tables, a
+	// compaction need not take all keys at once.
+	writeBackTableBytes = 4 << 20
+)
+
+// segmentBytes returns the size of a segment of the log.
+func (o Options) segmentBytes() int {
+	size := min(max(uint64(o.CacheBytes)/segmentCacheShare, memTableBytes), maxSegmentBytes)
+	if disk, err := o.FS.GetDiskUsage(o.Folder); err == nil {
+		size = min(size, max(disk.TotalBytes/segmentDiskShare, minSegmentBytes))
+	}
+	return int(cmp.Or(o.MemTableBytes, size))
+}
+
+// openLog replays what an earlier start has left in the log, and returns an empty log. After an error the engine has failed.
+func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache) *writeback.Log {
+	first, err := found.Replay(writeback.Folder{FS: e.disk, Path: o.Folder}, e.replay)
+	if err != nil {
+		e.disk.Fail(err)
+	}
+	size := o.segmentBytes()
+	return writeback.New(writeback.Options{
+		Disk: e.disk, Folder: o.Folder, Marks: e.marks, First: first, SegmentBytes: size, WriteBack: e.writeBack,
+		Prepare: func() error {
+			e.releaseCache = cache.Reserve(size) // as pebble does for a memtable
+			return cmp.Or(e.endDirectCommits(), o.MarkLogged())
+		},
+	})
+}
+
+// replay applies the writes of a segment as one batch.
+func (e *Engine) replay(writes iter.Seq[core.Write], size int) error {
+	b := e.db.NewBatchWithSize(size)
+	for w := range writes {
+		if err := addWrite(b, w); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(e.db.Apply(b, pebble.Sync), b.Close()); err != nil {
+		return err
+	}
+	_, err := e.db.AsyncFlush()
+	return err
+}
+
+// beginDirectCommit reports whether a commit goes to pebble's own log and memtable. If so, the caller must call e.direct.End.
+func (e *Engine) beginDirectCommit() bool {
+	useLog := e.log.HasBegun() || e.mayLog()
+	return !useLog && e.direct.Begin() == nil
+}
+
+// endDirectCommits waits until all such commits are durable and completed.
+func (e *Engine) endDirectCommits() error {
+	e.direct.Close()
+	done := make(chan error, 1)
+	e.commitDirectly(nil, core.Sync, func(err error) { done <- err })
+	return <-done
+}
+
+// writeBack ingests sorted writes. Pebble puts them into level 0, unless they overlap nothing there.
+func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
+	g := e.ingester
+	e.countLogStalls(storage.StallMemory)
+	paths, err := g.writeTables(writes)
+	if err != nil {
+		return err
+	}
+	if !hasSpaceInLevel0(e.db.Metrics()) { // pebble limits that level only for its own commits
+		e.countLogStalls(storage.StallTables)
+		g.await(g.closing, hasSpaceInLevel0)
+	}
+	e.filter.addDuring(writes, func() {
+		err = g.install(func() error { return e.db.Ingest(context.Background(), paths) })
+	})
+	return err
+}
+
+func hasSpaceInLevel0(m *pebble.Metrics) bool { return m.Levels[0].Sublevels < l0StopTables }
+
+// writeTables writes sorted writes to new tables for level 0.
+func (g *ingester) writeTables(writes iter.Seq[core.Write]) (paths []string, err error) {
+	var table *sstable.Writer
+	size := 0
+	for w := range writes {
+		if table == nil {
+			paths, size = append(paths, g.newPath()), 0
+			if table, err = g.createTable(paths[len(paths)-1], g.firstLevel); err != nil {
+				return nil, err
+			}
+		}
+		if w.Delete {
+			err = table.Delete(toPebbleKey(w.Key))
+		} else {
+			err = table.Set(toPebbleKey(w.Key), w.Value)
+		}
+		if size += len(w.Key) + len(w.Value); err != nil || size >= writeBackTableBytes {
+			if err := cmp.Or(err, table.Close()); err != nil {
+				return nil, err
+			}
+			table = nil
+		}
+	}
+	if table != nil {
+		err = table.Close()
+	}
+	return paths, err
+}
