@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
@@ -25,7 +26,7 @@ type line struct {
 	Version  uint64    `json:"version,omitzero,string"` // a string, because jq and JavaScript round large numbers
 }
 
-// content is a value, a set or a map.
+// content is a value, a set, a map or a sorted set.
 type content struct {
 	Value         *string           `json:"value,omitempty"`
 	ValueBase64   []byte            `json:"value_base64,omitempty"`
@@ -33,6 +34,8 @@ type content struct {
 	MembersBase64 [][]byte          `json:"members_base64,omitempty"`
 	Fields        map[string]string `json:"fields,omitempty"`
 	FieldsBase64  map[string][]byte `json:"fields_base64,omitempty"`
+	Scores        map[string]score  `json:"scores,omitempty"`
+	ScoresBase64  map[string]score  `json:"scores_base64,omitempty"`
 	Expires       time.Time         `json:"expires,omitzero"`
 	Timestamp     time.Time         `json:"timestamp,omitzero"`
 }
@@ -71,6 +74,9 @@ func (c *content) fill(database uint8, v *backup.Value) error {
 			c.ValueBase64 = v.Data
 		}
 		return nil
+	}
+	if database != 0 && sortedset.Is(v.Type, v.Data) {
+		return c.fillScores(v.Data)
 	}
 	fields, err := v.Fields(database)
 	c.Fields, c.FieldsBase64 = map[string]string{}, map[string][]byte{}

@@ -22,9 +22,10 @@ type parser struct {
 	now    time.Time
 	zone   *time.Location // of times that have none; nil: they are refused
 	record backup.Record
-	own    backup.Value  // what the object has outside of siblings
-	fields []types.Field // of a set or map
-	row    *[]byte       // the sort key, if the object has one
+	own    backup.Value       // what the object has outside of siblings
+	fields []types.Field      // of a set or map
+	scores map[string]float64 // of a sorted set, by member; nil: the key is none
+	row    *[]byte            // the sort key, if the object has one
 }
 
 // parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
@@ -57,7 +58,7 @@ func (p *parser) readObject(what string, first json.Token, read func(name string
 		}
 		before, found := given[subject]
 		stem := strings.TrimSuffix(name, "_base64")
-		if addsUp := stem == "members" || stem == "fields"; found && (!addsUp || stem != strings.TrimSuffix(before, "_base64")) {
+		if addsUp := stem == "members" || stem == "fields" || stem == "scores"; found && (!addsUp || stem != strings.TrimSuffix(before, "_base64")) {
 			p.failf("%s has both %s and %s; use one of them", what, before, name)
 		}
 		given[subject] = name
@@ -72,7 +73,7 @@ func subjectOf(field string) string {
 		return "key"
 	case "row", "row_base64":
 		return "row"
-	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64":
+	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64", "scores", "scores_base64":
 		return "content"
 	case "expires", "ttl":
 		return "expiry"
@@ -108,12 +109,14 @@ func (p *parser) readField(name string, first json.Token) {
 				p.addField(p.bytes("a name in "+name, field), p.content("a value in "+name, value))
 			}
 		})
+	case "scores", "scores_base64":
+		p.readScores(name, first)
 	default:
 		if !p.readValueField(&p.own, name, first) {
 			if p.record.Key.IsZero() {
 				p.failf("the field %s is unknown; for plain records, name the key, as in --key 'user/{id}'", quote(name))
 			}
-			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, ttl, expires, timestamp, db and version", quote(name))
+			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, scores, ttl, expires, timestamp, db and version", quote(name))
 		}
 	}
 }
@@ -192,6 +195,8 @@ func (p *parser) complete() {
 		p.failf("each sibling has its own ttl, expires and timestamp; move them there")
 	case v.Type == types.Value:
 		v.Type = types.None
+	case p.scores != nil:
+		v.Data = p.encodeScores()
 	case !hasSiblings:
 		v.Data = p.encodeFields()
 	}

@@ -40,6 +40,10 @@ var goodLines = [][2]string{
 	{`{"key":"a","members_base64":["/w==","eQ=="],"members":["y",1,""]}`, `{"key":"a","members":["","1","y"],"members_base64":["/w=="],` + stamp + `}`},
 	{`{"key":"a","fields":{"n":1,"key":""},"fields_base64":{"eA==":"/w=="}}`, `{"key":"a","fields":{"key":"","n":"1"},"fields_base64":{"eA==":"/w=="},` + stamp + `}`},
 	{`{"key":"a","members":["x"],"version":4611686018427387903,"db":"15"}`, `{"key":"a","db":15,"members":["x"],"version":"4611686018427387903"}`},
+	{
+		`{"key":"a","db":1,"scores":{"x":0.1,"y":"-inf","z":"1e300"},"scores_base64":{"/w==":"Infinity"}}`,
+		`{"key":"a","db":1,"scores":{"x":0.1,"y":"-inf","z":1e+300},"scores_base64":{"/w==":"inf"}}`,
+	},
 }
 
 func TestGoodLines(t *testing.T) {
@@ -55,6 +59,12 @@ func TestGoodLines(t *testing.T) {
 
 // badLines has lines, and a part of their errors.
 var badLines = [][2]string{
+	{`{"key":"a","scores":{"x":1}}`, "only the databases 1 to 15 have sorted sets"},
+	{`{"key":"a","db":1,"scores":{}}`, "the sorted set is empty"},
+	{`{"key":"a","db":1,"scores":{"x":"nan"}}`, "it must be a number"},
+	{`{"key":"a","db":1,"scores":{"x":1e999}}`, "it must be a number"},
+	{`{"key":"a","db":1,"scores":{"x":1},"scores_base64":{"eA==":2}}`, "occurs twice"},
+	{`{"key":"a","db":1,"scores":{"x":1},"fields":{"x":1}}`, "both scores and fields"},
 	{`{"key":"a","value":"b","ttl":1893546000}`, "use --expires"},
 	{`{"key":"a","value":"b","ttl":"1893546000000"}`, "use --expires"},
 	{`{"key":"a","value":"b","ttl":"2030-01-31"}`, "use --expires"},

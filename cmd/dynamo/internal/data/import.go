@@ -32,6 +32,7 @@ Lines as dynamo export writes them, with one key in each line:
   siblings   concurrent values, each with its own ttl, expires and timestamp
   members    a set
   fields     a map, which is a hash in Redis
+  scores     a sorted set of Redis, such as {"ann":1.5,"bob":"inf"}; needs db
   ttl        the time to live, from the import on: 1800, 30m or 00:30:00
   expires    when the key expires, as a date or in Unix seconds or milliseconds
   timestamp  when it was written, in the same format; by default now
@@ -39,9 +40,9 @@ Lines as dynamo export writes them, with one key in each line:
   version    of a guarded key; the imported key gets a higher one
 
 Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
-members_base64 and fields_base64, which has names and values in base64. A field
-that is null counts as missing. The file may be compressed with gzip, be in
-UTF-16, have a JSON array, or spread objects over several lines.
+members_base64, scores_base64 and fields_base64, which has names and values in
+base64. A field that is null counts as missing. The file may be compressed with
+gzip, be in UTF-16, have a JSON array, or spread objects over several lines.
 
 With --key, the input has plain records: any JSON objects, or CSV with a header.
 In a template such as 'user/{id}', {id} stands for that field or column; write

@@ -1,0 +1,72 @@
+package sortedset
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	format     = 2
+	scoreBytes = 8
+)
+
+// Member is a member of a sorted set.
+type Member struct {
+	Name  []byte
+	Score float64 // never NaN
+}
+
+// Compare orders members by rank: by score, and then by name.
+func Compare(a, b Member) int {
+	if a.Score != b.Score {
+		return cmp.Compare(a.Score, b.Score)
+	}
+	return bytes.Compare(a.Name, b.Name)
+}
+
+// Is reports whether a guarded value with this type and data is a sorted set.
+func Is(typ types.Type, data []byte) bool {
+	return typ == types.Map && len(data) > 0 && data[0] == format
+}
+
+// Encode returns the stored form of members, which must have different names and be ordered by Compare.
+func Encode(members []Member) []byte {
+	size := 1
+	for _, m := range members {
+		size += binary.MaxVarintLen16 + len(m.Name) + scoreBytes
+	}
+	b := append(make([]byte, 0, size), format)
+	for _, m := range members {
+		if m.Score == 0 {
+			m.Score = 0 // Redis stores -0 as 0
+		}
+		b = append(binary.AppendUvarint(b, uint64(len(m.Name))), m.Name...)
+		b = binary.BigEndian.AppendUint64(b, math.Float64bits(m.Score))
+	}
+	return b
+}
+
+// Decode returns at least one member, or an error. The names share the memory of data.
+func Decode(data []byte) (members []Member, err error) {
+	r := decode.NewReader(data)
+	if r.Byte("format") != format || r.Len() == 0 {
+		return nil, errors.New("the value is no sorted set")
+	}
+	for r.Len() > 0 && r.Err() == nil {
+		m := Member{Name: r.Bytes(uint64(len(data))), Score: math.Float64frombits(r.BigEndian64("score"))}
+		if math.IsNaN(m.Score) || len(members) > 0 && Compare(members[len(members)-1], m) >= 0 {
+			r.Failf("member %d of the sorted set is out of order", len(members))
+		}
+		members = append(members, m)
+	}
+	if r.Err() != nil {
+		return nil, r.Err()
+	}
+	return members, nil
+}
