@@ -75,6 +75,7 @@ type Options struct {
 type Runtime struct {
 	self      id.Node
 	instance  uint64 // of the data directory
+	start     uint64 // of the process
 	engine    *watchedEngine
 	work      *EngineWork // nil: the engine has no background work
 	damage    *Damage     // nil: the engine does not report damage
@@ -102,6 +103,7 @@ type Runtime struct {
 	steps     steps
 	watches   *Watches
 	notices   notices
+	inbox     *inbox
 
 	mu      sync.Mutex // guards the fields below
 	err     error      // the failure that stopped the node
@@ -118,7 +120,7 @@ func New(o Options) (*Runtime, error) {
 		self: o.Node.Self, instance: o.Node.Instance, engine: engine, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
 		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(),
 		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
-		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches,
+		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(),
 	}
 	control, err := node.NewControl(o.Node, engine)
 	if err != nil {

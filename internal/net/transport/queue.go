@@ -79,7 +79,11 @@ func (q *queue) put(e *core.Envelope, size int) bool {
 	if size > wire.MaxUnsplitBytes {
 		return q.putLarge(e, size)
 	}
-	if q.closed || len(q.items)-q.head >= MaxEnvelopes || q.bytes+size > maxQueueBytes {
+	mostEnvelopes, mostBytes := MaxEnvelopes, maxQueueBytes
+	if _, published := e.Msg.(*core.Published); published { // a slow link does not slow publishers down, so they would fill the queue
+		mostEnvelopes, mostBytes = MaxEnvelopes/2, maxQueueBytes/4
+	}
+	if q.closed || len(q.items)-q.head >= mostEnvelopes || q.bytes+size > mostBytes {
 		return false
 	}
 	if q.head > 0 && len(q.items) == cap(q.items) {

@@ -46,6 +46,8 @@ func barrierMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 		return asRequest(barrier(in.Barrier))
 	case *dynamov1.Envelope_BarrierReply:
 		return asReply(barrierReply(in.BarrierReply))
+	case *dynamov1.Envelope_Published:
+		return asRequest(published(in.Published))
 	}
 	return watchMessage(in)
 }

@@ -152,6 +152,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		encodeRemoval(out, m)
 	case *core.Barrier, *core.BarrierReply:
 		encodeBarrier(out, m)
+	case *core.Published:
+		out.Message = &dynamov1.Envelope_Published{Published: encodePublished(m)}
 	case *core.Vote:
 		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:

@@ -125,6 +125,8 @@ func messageSize(m core.Message) int {
 		return exceptSize(m.Except)
 	case *core.Refused:
 		return 3 * varintBytes
+	case *core.Published:
+		return 2*varintBytes + fieldBytes + m.Size()
 	case *core.Vote:
 		return ballotBytes + decisionsSize(&m.Question.Base) + decisionsSize(&m.Question.Value)
 	case *core.Voted:

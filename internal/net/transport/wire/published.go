@@ -1,0 +1,38 @@
+package wire
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+func encodePublished(m *core.Published) *dynamov1.Published {
+	b := make([]byte, 0, m.Size())
+	for _, one := range m.Messages {
+		b = append(binary.AppendUvarint(b, uint64(len(one.Channel))), one.Channel...)
+		b = append(binary.AppendUvarint(b, uint64(len(one.Data))), one.Data...)
+	}
+	return &dynamov1.Published{Before: m.Before, Quiet: uint64(m.Quiet), Messages: b}
+}
+
+func published(in *dynamov1.Published) (core.Message, error) {
+	if max(in.Before, in.Quiet) > math.MaxInt64 {
+		return nil, fmt.Errorf("a publisher has sent %d messages, the last %d ns ago; both must be below 2^63", in.Before, in.Quiet)
+	}
+	m := &core.Published{Before: in.Before, Quiet: time.Duration(in.Quiet)}
+	r := decode.NewReader(in.Messages)
+	for size := 0; r.Len() > 0 && r.Err() == nil; {
+		one := core.Publication{Channel: r.Bytes(id.MaxKeyBytes), Data: r.Bytes(core.MaxPublishedBytes)}
+		if size += one.Size(); size > core.MaxPublishedBytes {
+			r.Failf("the published messages have more than %d bytes", core.MaxPublishedBytes)
+		}
+		m.Messages = append(m.Messages, one)
+	}
+	return m, r.Err()
+}
