@@ -190,6 +190,9 @@ func (n *Node) Status() Status {
 	for _, c := range n.service.ClientCertificates() {
 		out.ClientCertificates = append(out.ClientCertificates, ClientCertificate(c))
 	}
+	for _, r := range n.service.RedisRefusals() {
+		out.RedisRefusals = append(out.RedisRefusals, RedisRefusal(r))
+	}
 	return out
 }
 

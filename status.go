@@ -56,6 +56,20 @@ type Status struct {
 	// ClientCertificates has the ten certificates that expire first among those that clients of this node use, without those
 	// that are issued for less than four weeks.
 	ClientCertificates []ClientCertificate
+	// RedisRefusals has the commands of Redis that this node has refused as unsupported, the latest first.
+	RedisRefusals []RedisRefusal
+}
+
+// RedisRefusal counts how often a command of Redis was refused for one reason, since the start of the node.
+type RedisRefusal struct {
+	Command  string // its name, or "other"
+	Reason   string // such as needs_guarded_keys or undeclared_key
+	Helps    string // database, setting, upgrade or nothing
+	Advice   string // the reason and what helps, for people
+	Count    uint64
+	Last     time.Time // the time of the latest refusal
+	Client   string    // the address of the client that got it
+	Database int       // the database that this client had selected
 }
 
 // Availability says whether a node's clients can read and write, and how many more nodes may fail.

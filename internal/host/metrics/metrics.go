@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -43,6 +44,9 @@ type Reading struct {
 	TLS nodestatus.TLS
 	// ClientCertificates has the certificates of clients, in the order of their expiry.
 	ClientCertificates []nodestatus.ClientCertificate
+	// RedisRefusals has the refused commands of Redis, and Channels the figures of publish and subscribe.
+	RedisRefusals []nodestatus.RedisRefusal
+	Channels      pubsub.Stats
 	// UsersUnusable means that the node cannot use its file of users.
 	UsersUnusable bool
 	// LogDropped counts log lines that were not written, because standard error was too slow.
@@ -56,6 +60,7 @@ func families(r *Reading) []family {
 	return slices.Concat(
 		requestFamilies(r),
 		watcherFamilies(r),
+		redisFamilies(r),
 		clusterFamilies(r),
 		refillFamilies(r),
 		guardedFamilies(r),

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/osutil/openfiles"
@@ -43,7 +44,17 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 
 		UsersUnusable:      s.UsersFault() != "",
 		ClientCertificates: s.ClientCertificates(),
+		RedisRefusals:      p.redis.Refusals(),
+		Channels:           p.redis.ChannelStats(),
 	}, true
+}
+
+// RedisRefusals returns the counts of the commands of Redis that the node has refused as unsupported.
+func (s *Service) RedisRefusals() []nodestatus.RedisRefusal {
+	if p := s.parts.Load(); p != nil {
+		return p.redis.Refusals()
+	}
+	return nil
 }
 
 // logDropped returns the number of lines that the log handler has dropped, if the handler has a

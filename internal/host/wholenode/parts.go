@@ -209,6 +209,11 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		tracer = p.tracer
 	}
 	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe, connections.Clients)
+	p.redis = redis.New(redis.Options{
+		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
+		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
+	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
@@ -218,16 +223,11 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
-		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
+		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState, RedisRefusals: p.redis.Refusals,
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
-	})
-	p.redis = redis.New(redis.Options{
-		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
-		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
-		StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("frames of clients", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })

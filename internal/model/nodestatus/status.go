@@ -62,7 +62,10 @@ type Status struct {
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
 	// all=true in the cluster.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
-	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys and client certificates are missing.
+	// RedisRefusals has the commands of Redis that were refused as unsupported, the latest first: at this node, or with all=true
+	// in the cluster.
+	RedisRefusals []RedisRefusal `json:"redis_refusals,omitempty"`
+	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys, client certificates and refusals are missing.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
@@ -228,7 +231,7 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside and ClientCertificates, which need
+// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside, ClientCertificates and RedisRefusals, which need
 // more than st. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{

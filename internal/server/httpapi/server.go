@@ -61,6 +61,8 @@ type Options struct {
 	Change Changer
 	// TLS returns the state of the node's certificate. It may be nil.
 	TLS func() nodestatus.TLS
+	// RedisRefusals returns the counts of the refused commands of Redis. It may be nil.
+	RedisRefusals func() []nodestatus.RedisRefusal
 	// ClientCertificates returns the certificates of clients that expire first. It may be nil.
 	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
@@ -108,6 +110,9 @@ type Server struct {
 
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
+	if o.RedisRefusals == nil {
+		o.RedisRefusals = func() []nodestatus.RedisRefusal { return nil }
+	}
 	if o.ClientCertificates == nil {
 		o.ClientCertificates = func() []nodestatus.ClientCertificate { return nil }
 	}

@@ -35,6 +35,7 @@ func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
 	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
 	out.ClientCertificates, out.SetAside = s.ClientCertificates(), s.SetAside()
+	out.RedisRefusals = s.RedisRefusals()
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	return out
 }

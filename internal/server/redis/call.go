@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -21,6 +22,8 @@ type call struct {
 	resp    int                  // version of the protocol for the reply
 	reply   func(*call, *writer) // writes the reply when all requests have ended
 	text    string               // of a reply that needs no request
+	pushed  *writer              // the encoded messages, if this is no command; see session.push
+	effects *effects             // of PUBLISH, a script or a transaction, until it ends
 
 	first   request // the only request of a call with one key
 	failure string  // error line in place of the reply
@@ -273,6 +276,9 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 	if c.keys > 1 && op.IsWrite() {
 		line += "; the other keys of the command may have been written"
 	}
+	if code == core.CodeUnsupported {
+		c.countRefusal(c.command.name, refusal.Upgrade)
+	}
 	c.fail(line)
 	if code.Info().HTTPStatus >= 500 { // others are faults of the client
 		c.session.mu.Lock()
@@ -285,6 +291,9 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 func (c *call) end() bool {
 	if c.running.Add(-1) > 0 {
 		return false
+	}
+	if c.effects != nil {
+		c.effects.carryOut()
 	}
 	c.session.complete(c)
 	return true

@@ -81,7 +81,7 @@ func (c *client) want(reply string, args ...string) {
 	}
 }
 
-// reply reads a reply and returns it as a text: +OK, -ERR …, :1, "bulk", nil, [array], {map} and ~[set].
+// reply reads a reply and returns it as a text: +OK, -ERR …, :1, "bulk", nil, [array], {map}, ~[set] and >[push].
 func (c *client) reply() string {
 	c.t.Helper()
 	text, err := c.read()
@@ -122,6 +122,8 @@ func (c *client) read() (string, error) {
 		return strconv.Quote(string(b[:n])), err
 	case '*':
 		return c.elements("[", n, "]")
+	case '>':
+		return c.elements(">[", n, "]")
 	case '~':
 		return c.elements("~[", n, "]")
 	case '%':

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -45,6 +46,8 @@ func ping(c *call, args [][]byte) {
 		c.refuse(syntax.WrongArity("ping"))
 	case !c.session.server.Backend.Status().Serving:
 		c.refuse(failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady)))
+	case c.session.onlyListens():
+		c.pingOfSubscriber(args)
 	case len(args) == 2:
 		echo(c, args)
 	case c.session.transaction != nil:
@@ -91,6 +94,10 @@ func reset(c *call, _ [][]byte) {
 	t := c.session
 	t.silence = speaks
 	t.endTransaction()
+	if t.subscribed {
+		t.endSubscriptions()
+		c.replyAfterMessages(func(w *writer) { w.status("RESET") })
+	}
 	t.access = t.newAccess("")
 	t.in.stranger = t.isStranger()
 	t.mu.Lock()
@@ -137,6 +144,7 @@ func (t *session) authenticate(name, secret string) string {
 		return errWrongPass
 	}
 	t.access, t.in.stranger = access, false
+	t.rights.Store(&subscriberRights{access: access.Clone()})
 	t.mu.Lock()
 	t.user = name
 	t.mu.Unlock()
@@ -351,7 +359,7 @@ func (c *call) clients(filter [][]byte) {
 	}
 	var all strings.Builder
 	for _, other := range t.server.open.List() {
-		if wanted(other.id) {
+		if wanted(other) {
 			all.WriteString(other.describe())
 		}
 	}
@@ -359,16 +367,16 @@ func (c *call) clients(filter [][]byte) {
 	c.reply = func(_ *call, w *writer) { w.verbatim(all.String()) }
 }
 
-// parseClientFilter returns which connections the options of CLIENT LIST select, or an error line. All have the type normal.
-func parseClientFilter(args [][]byte) (wanted func(id int64) bool, line string) {
+// parseClientFilter returns which connections the options of CLIENT LIST select, or an error line.
+func parseClientFilter(args [][]byte) (wanted func(*session) bool, line string) {
 	switch {
-	case len(args) == 0, len(args) == 2 && syntax.Is(args[0], "type") && syntax.Is(args[1], "normal"):
-		return func(int64) bool { return true }, ""
+	case len(args) == 0:
+		return func(*session) bool { return true }, ""
 	case len(args) == 2 && syntax.Is(args[0], "type"):
-		if !slices.Contains([]string{"master", "replica", "slave", "pubsub"}, strings.ToLower(string(args[1]))) {
+		if !slices.Contains([]string{"normal", "master", "replica", "slave", "pubsub"}, strings.ToLower(string(args[1]))) {
 			return nil, "ERR Unknown client type '" + string(syntax.Shorten(args[1])) + "'"
 		}
-		return func(int64) bool { return false }, ""
+		return func(t *session) bool { return syntax.Is(args[1], t.clientType()) }, ""
 	case len(args) < 2 || !syntax.Is(args[0], "id"):
 		return nil, syntax.ErrSyntax
 	}
@@ -380,18 +388,31 @@ func parseClientFilter(args [][]byte) (wanted func(id int64) bool, line string) 
 		}
 		ids[id] = true
 	}
-	return func(id int64) bool { return ids[id] }, ""
+	return func(t *session) bool { return ids[t.id] }, ""
+}
+
+// countSubscriptions returns the numbers of the connection's channels and patterns. The caller must not hold t.mu.
+func (t *session) countSubscriptions() (channels, patterns int) {
+	return len(t.server.broker.Names(t, pubsub.Channel)), len(t.server.broker.Names(t, pubsub.Pattern))
+}
+
+func (t *session) clientType() string {
+	if channels, patterns := t.countSubscriptions(); channels+patterns > 0 {
+		return "pubsub"
+	}
+	return "normal"
 }
 
 // describe returns a line about the connection, as in CLIENT LIST. It has all fields of Redis, because libraries convert them.
 // Those that are not measured here have the value of a new connection.
 func (t *session) describe() string {
+	channels, patterns := t.countSubscriptions()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	held := t.held.Load()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=0 flags=N db=%d sub=0 psub=0 ssub=0 multi=-1 "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=0 flags=N db=%d sub=%d psub=%d ssub=0 multi=-1 "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=NULL "+
 		"user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
-		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.database, t.ready, held, held,
+		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.database, channels, patterns, t.ready, held, held,
 		cmp.Or(t.user, defaultUser), t.resp, t.library[0], t.library[1])
 }

@@ -27,6 +27,7 @@ func (t *session) execute(args [][]byte) error {
 	if !t.enqueue(c) {
 		return net.ErrClosed
 	}
+	c.countIfMissing(args)
 	if refusal != "" {
 		c.refuse(refusal)
 	} else {
@@ -50,10 +51,7 @@ func (t *session) selected() uint8 {
 
 // table returns the commands of the selected database.
 func (t *session) table() map[string]*command {
-	if t.selected() == 0 {
-		return t.server.table
-	}
-	return t.server.guarded
+	return t.server.catalogue.tableOf(t.selected(), t.server.LocalConditions)
 }
 
 // check returns the error line for a command that is not executed, or nothing.
@@ -64,6 +62,8 @@ func (t *session) check(c *call, args [][]byte) string {
 		return unknownCommand(args)
 	case !syntax.HasArity(args, cmd.arity):
 		return syntax.WrongArity(cmd.name)
+	case t.onlyListens() && !isForSubscribers(cmd.name):
+		return "ERR Can't execute '" + cmd.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
 	if t.access != nil && cmd.flags&open == 0 {
 		if err := t.allows(t.server.needs.user, ""); err != nil {

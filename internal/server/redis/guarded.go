@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"srandmember":   "members of a set at random",
 		"guard.version": "the value of a key and its version, which is a fencing token",
 	}
+	maps.Copy(about, sortedSetCommands())
 	for name, spec := range specs {
 		cmd := &command{name, spec.Arity, queues, 1, 1, 1, runAsJob(spec), table[name].about}
 		if text, ok := about[name]; ok {
@@ -48,6 +50,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	for _, cmd := range slices.Concat(scriptCommands(), watchCommands(), refusedWithGuardedKeys()) {
 		table[cmd.name] = &cmd
 	}
+	table["flushdb"] = new(flushCommand())
 	return table
 }
 

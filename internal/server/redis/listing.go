@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -48,13 +49,14 @@ type listing struct {
 func (c *call) list(pattern []byte, read func(*listing)) {
 	l := &listing{call: c, pattern: bytes.Clone(pattern)}
 	l.prefix = syntax.LiteralPrefix(l.pattern)
-	t := c.session
-	if t.access != nil {
-		if err := t.allows(t.server.needs.list, string(l.prefix)); err != nil {
-			c.fail(refusalOf(err))
-			return
-		}
+	if c.allows(c.session.server.needs.list, string(l.prefix)) {
+		c.inBackground(func() { read(l) })
 	}
+}
+
+// inBackground calls work, which lists keys, on another goroutine. The call ends after it.
+func (c *call) inBackground(work func()) {
+	t := c.session
 	if !t.server.lists.TryAcquire(1) {
 		c.fail(failureOf(core.OpList, core.Result{Code: core.CodeOverloaded}))
 		return
@@ -62,7 +64,7 @@ func (c *call) list(pattern []byte, read func(*listing)) {
 	c.running.Add(1)
 	t.lists.Go(func() {
 		defer t.server.lists.Release(1)
-		read(l)
+		work()
 		if c.end() {
 			t.Flush()
 		}
@@ -185,10 +187,10 @@ func (l *listing) hasType(key []byte) bool {
 		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database}}
 	}
 	r := s.Backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
-	typ, _ := types.Read(r.Set, now())
 	if r.Guarded != nil {
-		typ = r.Guarded.Type
+		return onekey.TypeName(r.Guarded) == l.ofType
 	}
+	typ, _ := types.Read(r.Set, now())
 	return syntax.TypeName(typ) == l.ofType
 }
 

@@ -38,6 +38,7 @@ func (t *session) receive(err error) {
 	}
 	t.beforeWait()
 	t.in.release()
+	t.endSubscriptions()
 	t.logEnd(err)
 	t.finish(err)
 	t.end()

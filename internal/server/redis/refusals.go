@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -33,17 +35,19 @@ func refusedCommands() []command {
 		{"there are no functions; send a script with EVAL, and " + useGuarded, "fcall fcall_ro function"},
 		{notYet, "lpush rpush lpushx rpushx lpop rpop llen lrange lindex linsert lset lrem ltrim lpos lmpop blpop brpop blmpop"},
 		{notYet, "xadd xack xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
-		{notYet, "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember " +
-			"zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex " +
-			"zrevrangebyscore zrevrank zscan zscore zunion zunionstore bzmpop bzpopmax bzpopmin"},
+		{"sorted sets would not merge; " + useGuarded, strings.Join(slices.Collect(maps.Keys(sortedSetCommands())), " ")},
+		{"a command can use only one sorted set; combine several in a script", "zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore zrangestore zmpop"},
+		{"no command waits for a key; poll with ZPOPMIN or ZPOPMAX", "bzmpop bzpopmax bzpopmin"},
 		{notYet, "setbit getbit bitcount bitfield bitfield_ro bitop bitpos pfadd pfcount pfmerge pfdebug pfselftest"},
 		{notYet, "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore"},
 		{"numbers with a fraction do not add up to the same sum on all nodes; count in a smaller unit with INCRBY", "incrbyfloat hincrbyfloat"},
 		{notYet, "spop srandmember sinter sintercard sinterstore sunion sunionstore sdiff sdiffstore"},
 		{notYet, "hrandfield hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime"},
-		{"this database passes no messages between clients; use a message broker", "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish pubsub"},
+		{"channels are not sharded; use PUBLISH and SUBSCRIBE", "ssubscribe sunsubscribe spublish"},
+		{"a node knows only its own subscribers, so its answer would be incomplete", "pubsub"},
 		{"use dynamo backup and dynamo restore", "dump restore restore-asking migrate save bgsave bgrewriteaof lastsave"},
-		{"the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds", "flushdb flushall"},
+		{"the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds", "flushall"},
+		{"database 0 has the ordinary keys of all interfaces; " + useFlushable, "flushdb"},
 		{"keys cannot change their database; write the new key, and then delete the old one", "swapdb move"},
 		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf readonly readwrite asking shutdown"},
 		{"this database does not offer it", "sort sort_ro lcs monitor debug latency slowlog module object memory waitaof lolwut"},

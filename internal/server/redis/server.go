@@ -1,9 +1,11 @@
 package redis
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,15 +15,24 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
+// Peers carries published messages between nodes.
+type Peers interface {
+	pubsub.Peers
+	// Agreed returns the format that all members read.
+	Agreed() core.Format
+}
+
 // Options has the options of a Server.
 type Options struct {
 	Backend     rules.Pipeline
+	Peers       Peers
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
 	Users       *users.Guard      // nil: clients may do everything
@@ -40,8 +51,9 @@ type Server struct {
 	Options
 	began time.Time
 
-	table     map[string]*command // of database 0
-	guarded   map[string]*command // of the other databases
+	catalogue catalogue
+	refusals  refusal.Counts
+	broker    *pubsub.Broker
 	batches   *batch.Runner
 	scripts   *script.Engine
 	needs     needs
@@ -56,17 +68,25 @@ type Server struct {
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
 	previous  atomic.Bool // returnsPrevious is true, and stays so
+
+	stop       context.CancelFunc // ends watchRights
+	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
 }
 
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
-	commands := onekey.NewTable()
-	s.table = newOrdinaryTable(commands, o.LocalConditions)
-	s.guarded, s.scripts = newGuardedTable(commands), script.NewEngine(commands)
+	s.catalogue = newCatalogue()
+	s.scripts = script.NewEngine(s.catalogue.specs)
 	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
 	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, o.Backend.Process)
 	s.conns = frame.NewAsyncServer(s.serve)
+	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	if o.Users != nil {
+		s.background.Go(func() { s.watchRights(ctx) })
+	}
 	return s
 }
 
@@ -85,7 +105,13 @@ func (s *Server) Close() {
 	s.conns.Close()
 	s.pollers.Close()
 	s.batches.Wait()
+	s.broker.Close()
+	s.stop()
+	s.background.Wait()
 }
+
+// ChannelStats returns the figures of publish and subscribe.
+func (s *Server) ChannelStats() pubsub.Stats { return s.broker.Stats() }
 
 // returnsPrevious reports whether the members have agreed on a format in which a write returns what it has replaced. DEL
 // must also work without that, while nodes are upgraded.

@@ -36,6 +36,8 @@ type session struct {
 	held   atomic.Int64   // bytes reserved for all calls
 	lists  sync.WaitGroup // goroutines that list keys
 
+	rights atomic.Pointer[subscriberRights] // set before the first subscription
+
 	input
 
 	// Only the sender uses these fields.
@@ -74,6 +76,8 @@ type input struct {
 	jobs    []*batch.Job   // for guarded keys, until the goroutine waits or the connection rests
 	hurried bool           // the connection has a read deadline, because a large command is arriving
 	silence silence
+	// subscribed is true if the client was last told that it has subscriptions.
+	subscribed bool
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
 	database    uint8        // the selected one
 	resp        int          // version of the protocol

@@ -85,6 +85,15 @@ func (w *writer) set(n int) {
 	}
 }
 
+// push begins a message of n elements, which must follow.
+func (w *writer) push(n int) {
+	if w.resp < 3 {
+		w.array(n)
+	} else {
+		w.head('>', int64(n))
+	}
+}
+
 // mapping begins a map of n pairs, which must follow.
 func (w *writer) mapping(n int) {
 	if w.resp < 3 {
@@ -115,11 +124,26 @@ func (w *writer) reply(r onekey.Reply) {
 		w.bulk(r.Data)
 	case onekey.KindArray, onekey.KindSet, onekey.KindMap:
 		output{w}.Begin(r.Kind, len(r.Items))
+	case onekey.KindPairs:
+		w.pairs(r.Items)
+		return
 	case onekey.KindDouble, onekey.KindBigNumber, onekey.KindVerbatim:
 		w.scriptText(r)
 	}
 	for _, item := range r.Items {
 		w.reply(item)
+	}
+}
+
+// pairs writes members with their scores. Only RESP3 has an array for each pair.
+func (w *writer) pairs(items []onekey.Reply) {
+	if w.resp < 3 {
+		w.reply(onekey.Array(items...))
+		return
+	}
+	w.array(len(items) / 2)
+	for i := 0; i < len(items); i += 2 {
+		w.reply(onekey.Array(items[i : i+2]...))
 	}
 }
 

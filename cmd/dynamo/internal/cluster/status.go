@@ -30,8 +30,8 @@ the node (STATUS: alive, suspected or dead), their membership (STATE), and the
 number of partitions that they own. The second line says whether clients of the
 node can read and write, and how many more nodes may fail. Above the table are
 notes about what needs attention, such as a node that refills an empty disk.
-The notes about overdue removal of keys and about client certificates cover all
-members that answer within a second.
+The notes about overdue removal of keys, client certificates and refused
+commands of Redis cover all members that answer within a second.
 
 With --check the exit code is 10 if reads, writes or guarded keys fail in any
 partition.

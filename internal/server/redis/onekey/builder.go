@@ -25,7 +25,7 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 		return Error(line)
 	}
 	v := k.view()
-	if k.Exists() && k.Type == r.Type && k.Type != types.Value {
+	if k.Exists() && v.Type == r.Type && v.Type != types.Value {
 		f, valid := decodeFields(k.Data)
 		if !valid {
 			return Error(errUnreadable)
@@ -55,7 +55,7 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 
 // view returns the key without its fields.
 func (k *key) view() View {
-	return View{Type: k.Type, Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
+	return View{Type: typeOf(&k.GuardedValue), Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
 }
 
 // builder is an Output that builds a Reply.

@@ -15,6 +15,8 @@ type Env struct {
 	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
+	// Effects gets the messages and refusals of a script or transaction. It may be nil.
+	Effects *Effects
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has ended: the owners of the key do that. A value

@@ -37,7 +37,7 @@ func (k *key) setEnd(e syntax.End) {
 }
 
 // isNot reports whether the key exists with another type.
-func (k *key) isNot(typ types.Type) bool { return k.Exists() && k.Type != typ }
+func (k *key) isNot(typ types.Type) bool { return k.Exists() && typeOf(&k.GuardedValue) != typ }
 
 // value returns a string as a reply, or null if the key is missing or has another type.
 func (k *key) value() Reply {

@@ -153,7 +153,7 @@ func strlen(out Output, v View, _ Query) { out.Integer(int64(len(v.Data))) }
 
 func getrange(out Output, v View, q Query) { out.Bulk(syntax.Part(v.Data, q.first, q.last)) }
 
-func typeOfKey(out Output, v View, _ Query) { out.Status(syntax.TypeName(v.Type)) }
+func typeOfKey(out Output, v View, _ Query) { out.Status(nameOfType(v.Type)) }
 
 // ttl replies with the time until the key expires, or the Unix time at which it does. -2 means that the key is missing,
 // and -1 that it has no TTL.

@@ -3,6 +3,10 @@ package onekey
 import (
 	"bytes"
 	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
 )
 
 // Kind is the type of a reply.
@@ -18,9 +22,10 @@ const (
 	KindBulk
 	KindArray
 	KindSet
-	KindMap // its items are names and values in turns
+	KindMap   // its items are names and values in turns
+	KindPairs // as KindMap, but RESP3 has an array for each pair
 
-	// Only scripts return the following kinds. In RESP2 they are bulk strings.
+	// In RESP2 the following kinds are bulk strings.
 
 	KindDouble
 	KindBigNumber
@@ -67,6 +72,25 @@ func Integer(n int64) Reply { return Reply{Kind: KindInteger, Number: n} }
 
 // Bulk returns a string. It shares the memory of data.
 func Bulk(data []byte) Reply { return Reply{Kind: KindBulk, Data: data} }
+
+// Double returns a number that can have a fraction, with the digits that Redis writes.
+func Double(f float64) Reply {
+	switch {
+	case math.IsNaN(f):
+		return Reply{Kind: KindDouble, Data: []byte("nan")}
+	case f == 0 && math.Signbit(f):
+		return Reply{Kind: KindDouble, Data: []byte("-0")}
+	}
+	return Reply{Kind: KindDouble, Data: FormatNumber(f)}
+}
+
+// FormatNumber returns a number as the argument of a command.
+func FormatNumber(f float64) []byte {
+	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
+		return strconv.AppendInt(nil, int64(f), 10)
+	}
+	return []byte(number.Digits(f))
+}
 
 // Array returns a list of replies.
 func Array(items ...Reply) Reply { return Reply{Kind: KindArray, Items: items} }

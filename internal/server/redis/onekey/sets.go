@@ -28,16 +28,25 @@ func sadd(c collection, members [][]byte) Reply {
 	return c.save(all, count(len(all)-len(c.fields)))
 }
 
-func spop(c collection, args [][]byte) Reply {
+// parsePopCount returns how many members SPOP, ZPOPMIN or ZPOPMAX takes, or an error line.
+func parsePopCount(args [][]byte) (n int64, line string) {
 	n, isNumber := int64(1), true
 	if len(args) > 0 {
 		n, isNumber = types.Number(args[0])
 	}
 	switch {
 	case len(args) > 1:
-		return Error(syntax.ErrSyntax)
+		return 0, syntax.ErrSyntax
 	case !isNumber || n < 0:
-		return Error("ERR value is out of range, must be positive")
+		return 0, "ERR value is out of range, must be positive"
+	}
+	return n, ""
+}
+
+func spop(c collection, args [][]byte) Reply {
+	n, line := parsePopCount(args)
+	if line != "" {
+		return Error(line)
 	}
 	taken := c.choose(n)
 	names := make([][]byte, len(taken))

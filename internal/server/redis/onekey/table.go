@@ -38,7 +38,7 @@ type Table map[string]Spec
 // NewTable returns the table.
 func NewTable() Table {
 	t := Table{}
-	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands()) {
+	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands(), sortedSetCommands()) {
 		t[s.Name] = s
 	}
 	for _, r := range Readers() {

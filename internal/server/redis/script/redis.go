@@ -82,7 +82,7 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 	for i, arg := range l.Args() {
 		switch arg := arg.(type) {
 		case lua.Number:
-			args[i] = formatNumber(float64(arg))
+			args[i] = onekey.FormatNumber(float64(arg))
 		case *lua.String:
 			size += len(arg.Text())
 			l.CheckBytes(int64(size))

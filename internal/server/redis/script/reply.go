@@ -1,8 +1,6 @@
 package script
 
 import (
-	"math"
-	"strconv"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -20,7 +18,7 @@ func fromReply(l *lua.State, reply onekey.Reply) lua.Value {
 		return lua.Boolean(false)
 	case onekey.KindInteger:
 		return lua.Number(reply.Number)
-	case onekey.KindBulk:
+	case onekey.KindBulk, onekey.KindDouble:
 		return l.NewString(string(reply.Data))
 	case onekey.KindStatus:
 		return wrap(l, "ok", string(reply.Data))
@@ -104,7 +102,7 @@ func unwrap(t *lua.Table) (reply onekey.Reply, ok bool) {
 		return onekey.Status(lua.UntilZero(line.Text())), true
 	}
 	if f, ok := t.Field("double").(lua.Number); ok {
-		return onekey.Reply{Kind: onekey.KindDouble, Data: formatDouble(float64(f))}, true
+		return onekey.Double(float64(f)), true
 	}
 	if digits, ok := t.Field("big_number").(*lua.String); ok {
 		line := strings.NewReplacer("\r", " ", "\n", " ").Replace(digits.Text())
@@ -119,23 +117,4 @@ func unwrap(t *lua.Table) (reply onekey.Reply, ok bool) {
 	data := []byte("   :" + text.Text())
 	copy(data[:3], lua.UntilZero(format.Text()))
 	return onekey.Reply{Kind: onekey.KindVerbatim, Data: data}, true
-}
-
-// formatNumber returns a number as the argument of a command.
-func formatNumber(f float64) []byte {
-	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
-		return strconv.AppendInt(nil, int64(f), 10)
-	}
-	return []byte(number.Digits(f))
-}
-
-// formatDouble returns a number as a reply.
-func formatDouble(f float64) []byte {
-	switch {
-	case math.IsNaN(f):
-		return []byte("nan")
-	case f == 0 && math.Signbit(f):
-		return []byte("-0")
-	}
-	return formatNumber(f)
 }

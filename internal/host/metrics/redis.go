@@ -1,0 +1,18 @@
+package metrics
+
+func redisFamilies(r *Reading) []family {
+	c := &r.Channels
+	return []family{
+		counters("redis_refused_total", "Commands of Redis that were refused as unsupported, also within scripts. A series begins with its first refusal. "+
+			"The label helps is database, setting, upgrade or nothing. The command dynamo status names a client.",
+			[]string{"command", "reason", "helps"}, func(emit emitValue) {
+				for _, one := range r.RedisRefusals {
+					emit(float64(one.Count), one.Command, one.Reason, one.Helps)
+				}
+			}),
+		gauge("redis_subscribers", c.Subscribers, "Connections that have subscribed to channels or patterns at this node."),
+		counter("redis_published_total", c.Published, "Messages that clients of Redis have published at this node."),
+		countersBy("redis_subscribers_closed_total", "Subscribers that were closed because they had too many unread messages (slow), or because messages of another node were lost (lost).",
+			"reason", map[string]uint64{"slow": c.DroppedSlow, "lost": c.DroppedLost}),
+	}
+}

@@ -1,0 +1,104 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+const (
+	// maxFlushDeletes limits the deletes that one FLUSHDB runs at the same time, so that other clients get their turns.
+	maxFlushDeletes = 64
+
+	// FLUSHDB tries each request flushTries times, because it takes long enough to meet the failure of a node.
+	flushTries = 4
+	flushPause = 250 * time.Millisecond
+
+	useFlushable = "keep the cache in one of the databases 2 to 15, or delete the keys that SCAN finds"
+)
+
+func flushCommand() command {
+	return command{"flushdb", -1, lists | writes, 0, 0, 0, flushDB, "deletes all keys one by one, in the databases 2 to 15"}
+}
+
+func canFlush(database uint8) bool { return database > core.DefaultDatabase }
+
+// flushDB replies when all keys are deleted, also with ASYNC: in Redis no later command sees them. It goes on if the client disconnects.
+func flushDB(c *call, args [][]byte) {
+	switch {
+	case !canFlush(c.database):
+		c.unsupported(refusal.Flush, refusalFor("flushdb", "database 1 has the locks of all interfaces; "+useFlushable))
+	case len(args) > 2, len(args) == 2 && !syntax.Is(args[1], "sync") && !syntax.Is(args[1], "async"):
+		c.fail(syntax.ErrSyntax)
+	case c.allows(c.session.server.needs.write, ""):
+		c.inBackground(func() {
+			if err := c.flush(context.WithoutCancel(c.session.ctx)); err != nil {
+				c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
+			}
+		})
+	}
+}
+
+// flush deletes the keys of the call's database, page by page.
+func (c *call) flush(ctx context.Context) error {
+	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout}
+	for {
+		var page rules.KeysPage
+		err := retryForFlush(func() (r core.Result, err error) {
+			page, r, err = rules.ListKeys(ctx, c.session.server.Backend, q)
+			return r, err
+		})
+		if err == nil {
+			err = c.deleteAll(ctx, page.Keys)
+		}
+		if err != nil || page.Cursor == "" {
+			return err
+		}
+		q.Cursor = page.Cursor
+	}
+}
+
+// deleteAll deletes keys without a condition. With one, a concurrent EXPIRE would save the old content of its key.
+func (c *call) deleteAll(ctx context.Context, keys [][]byte) error {
+	deletes, failed := errgroup.WithContext(ctx)
+	deletes.SetLimit(maxFlushDeletes)
+	for _, key := range keys {
+		if failed.Err() != nil {
+			break
+		}
+		deletes.Go(func() error {
+			return retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, key), nil })
+		})
+	}
+	return deletes.Wait()
+}
+
+func (c *call) deleteGuarded(ctx context.Context, key []byte) core.Result {
+	s := c.session.server
+	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
+	r := s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
+	if r.Code == core.CodeOK {
+		c.session.wroteGuarded(&r)
+	}
+	return r
+}
+
+// retryForFlush repeats a request until it succeeds, the node stops or the tries are used up.
+func retryForFlush(request func() (core.Result, error)) error {
+	for try := 1; ; try++ {
+		switch r, err := request(); {
+		case err != nil, r.Code == core.CodeOK:
+			return err
+		case try == flushTries, r.Code == core.CodeStopped:
+			return fmt.Errorf("%v: %w", r.Code, r.Code.Info().Err)
+		}
+		<-time.After(flushPause)
+	}
+}

@@ -1,0 +1,201 @@
+package onekey
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
+
+// measure says what the bounds of a range of a sorted set are.
+type measure uint8
+
+const (
+	byRank measure = iota
+	byScore
+	byName // as in Redis, the result is only defined if all scores are equal
+)
+
+// span returns the positions of the members in a range, with from <= to.
+type span func(r ranking) (from, to int)
+
+// parse returns the range between two bounds, or an error line.
+func (by measure) parse(lower, upper []byte) (span, string) {
+	parseBound, line := scoreBound, "ERR min or max is not a float"
+	switch by {
+	case byRank:
+		return parseRanks(lower, upper)
+	case byName:
+		parseBound, line = nameBound, "ERR min or max not valid string range item"
+	case byScore:
+	}
+	low, high := parseBound(lower), parseBound(upper)
+	if low == nil || high == nil {
+		return nil, line
+	}
+	return func(r ranking) (from, to int) {
+		from = low.countBelow(r, isExclusive(lower))
+		return from, max(from, high.countBelow(r, !isExclusive(upper)))
+	}, ""
+}
+
+// parseRanks returns the range from one rank to another. Negative ranks count from the end.
+func parseRanks(lower, upper []byte) (span, string) {
+	first, ok1 := types.Number(lower)
+	last, ok2 := types.Number(upper)
+	if !ok1 || !ok2 {
+		return nil, syntax.ErrInteger
+	}
+	return func(r ranking) (from, to int) {
+		n := int64(len(r))
+		position := func(rank int64) int {
+			if rank < 0 {
+				return int(max(rank+n, -1))
+			}
+			return int(min(rank, n))
+		}
+		from = max(position(first), 0)
+		return from, max(from, min(position(last)+1, len(r)))
+	}, ""
+}
+
+// bound compares a member with one end of a range.
+type bound func(sortedset.Member) int
+
+func isExclusive(bound []byte) bool { return bytes.HasPrefix(bound, []byte("(")) }
+
+// countBelow returns the number of members below the bound. With orEqual, those at the bound count too.
+func (b bound) countBelow(r ranking, orEqual bool) int {
+	return sort.Search(len(r), func(i int) bool {
+		order := b(r[i])
+		return order > 0 || order == 0 && !orEqual
+	})
+}
+
+// scoreBound returns a bound such as 5, (5 or -inf, or nil if the argument is none.
+func scoreBound(arg []byte) bound {
+	score, rest := number.Cut(strings.TrimLeft(strings.TrimPrefix(string(arg), "("), number.Spaces))
+	if rest != "" || math.IsNaN(score) {
+		return nil
+	}
+	return func(m sortedset.Member) int { return cmp.Compare(m.Score, score) }
+}
+
+// nameBound returns a bound such as [a, (a, - or +, or nil if the argument is none.
+func nameBound(arg []byte) bound {
+	switch {
+	case string(arg) == "-":
+		return func(sortedset.Member) int { return 1 }
+	case string(arg) == "+":
+		return func(sortedset.Member) int { return -1 }
+	case isExclusive(arg), bytes.HasPrefix(arg, []byte("[")):
+		return func(m sortedset.Member) int { return bytes.Compare(m.Name, arg[1:]) }
+	}
+	return nil
+}
+
+// withRange is withRanking for a command that has two bounds. f also gets the positions of the members between them.
+func (k *key) withRange(by measure, lower, upper []byte, f func(r ranking, from, to int) Reply) Reply {
+	find, line := by.parse(lower, upper)
+	if line != "" {
+		return Error(line)
+	}
+	return k.withRanking(func(r ranking) Reply {
+		from, to := find(r)
+		return f(r, from, to)
+	})
+}
+
+func countRange(by measure) handler {
+	return func(k *key, args [][]byte) Reply {
+		return k.withRange(by, args[0], args[1], func(_ ranking, from, to int) Reply { return count(to - from) })
+	}
+}
+
+func removeRange(by measure) handler {
+	return func(k *key, args [][]byte) Reply {
+		return k.withRange(by, args[0], args[1], func(r ranking, from, to int) Reply { return k.keepOnly(slices.Delete(r, from, to), len(r)) })
+	}
+}
+
+// rangeOptions has the options of ZRANGE and of its older forms.
+type rangeOptions struct {
+	by            measure
+	direction     direction
+	withScores    bool
+	offset, limit int64 // of LIMIT; a negative limit is none
+}
+
+func readRange(by measure, d direction) handler {
+	return func(k *key, args [][]byte) Reply {
+		o := rangeOptions{by: by, direction: d, limit: -1}
+		if line := cmp.Or(o.parse(args[2:], k.command == "zrange"), o.check()); line != "" {
+			return Error(line)
+		}
+		lower, upper := args[0], args[1]
+		if o.direction == descending && o.by != byRank {
+			lower, upper = upper, lower
+		}
+		return k.withRange(o.by, lower, upper, func(r ranking, from, to int) Reply { return o.choose(r, from, to).reply(o.withScores) })
+	}
+}
+
+// parse returns an error line if an option is wrong. mayOrder allows the options that choose the measure and the direction.
+func (o *rangeOptions) parse(args [][]byte, mayOrder bool) (line string) {
+	for ; len(args) > 0; args = args[1:] {
+		switch arg := args[0]; {
+		case syntax.Is(arg, "withscores"):
+			o.withScores = true
+		case syntax.Is(arg, "limit") && len(args) > 2:
+			var ok1, ok2 bool
+			o.offset, ok1 = types.Number(args[1])
+			o.limit, ok2 = types.Number(args[2])
+			if !ok1 || !ok2 {
+				return syntax.ErrInteger
+			}
+			args = args[2:]
+		case mayOrder && o.direction == ascending && syntax.Is(arg, "rev"):
+			o.direction = descending
+		case mayOrder && o.by == byRank && syntax.Is(arg, "byscore"):
+			o.by = byScore
+		case mayOrder && o.by == byRank && syntax.Is(arg, "bylex"):
+			o.by = byName
+		default:
+			return syntax.ErrSyntax
+		}
+	}
+	return ""
+}
+
+// check returns an error line if options exclude each other.
+func (o *rangeOptions) check() (line string) {
+	switch {
+	case o.by == byRank && o.limit != -1:
+		return syntax.ErrSyntax + ", LIMIT is only supported in combination with either BYSCORE or BYLEX"
+	case o.by == byName && o.withScores:
+		return syntax.ErrSyntax + ", WITHSCORES not supported in combination with BYLEX"
+	}
+	return ""
+}
+
+// choose returns the members of the reply, in its order.
+func (o *rangeOptions) choose(r ranking, from, to int) ranking {
+	if o.by == byRank { // ranks count in the direction
+		return r.turn(o.direction)[from:to]
+	}
+	if o.offset < 0 || o.offset >= int64(to-from) {
+		return nil
+	}
+	r = r[from:to].turn(o.direction)[o.offset:]
+	if o.limit >= 0 {
+		r = r[:min(o.limit, int64(len(r)))]
+	}
+	return r
+}

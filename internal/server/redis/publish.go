@@ -1,0 +1,86 @@
+package redis
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// publish begins when the earlier commands of its connection have ended, so that subscribers find what these have written.
+func publish(c *call, args [][]byte) {
+	t := c.session
+	if err := t.allows(t.server.needs.write, string(args[1])); err != nil {
+		c.refuse(refusalOf(err))
+		return
+	}
+	m := core.Publication{Channel: bytes.Clone(args[1]), Data: bytes.Clone(args[2])}
+	if t.transaction != nil {
+		c.submit(onekey.Publish(m), sizeOf(args))
+		return
+	}
+	reply := c.collectEffects().Publish(m)
+	c.reply = func(_ *call, w *writer) { w.reply(reply) }
+}
+
+// checkChannels returns an error line if the node cannot pass messages at present.
+func (s *Server) checkChannels() string {
+	switch {
+	case !s.Backend.Status().Serving:
+		return failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady))
+	case s.Peers.Agreed() < core.FormatTransactions:
+		return failureOf(core.OpGet, core.NotExecuted(core.CodeUnsupported))
+	}
+	return ""
+}
+
+// effects collects what the latest run of a call does beside changing keys. One goroutine at a time runs a call.
+type effects struct {
+	onekey.Effects
+	call     *call
+	access   *users.Session // a copy, because the connection goes on with its next command
+	reserved int            // bytes for messages
+}
+
+// collectEffects returns where the call records its effects. They take place when it ends.
+func (c *call) collectEffects() *onekey.Effects {
+	c.effects = &effects{call: c, access: c.session.access.Clone()}
+	c.effects.Channels = c.effects
+	return &c.effects.Effects
+}
+
+// Admit implements onekey.Channels.
+func (e *effects) Admit(channel []byte, totalBytes int) onekey.Reply {
+	t := e.call.session
+	if err := rules.CheckAccess(t.ctx, e.access, t.server.needs.write, string(channel)); err != nil {
+		return onekey.Abort(refusalOf(err))
+	}
+	if line := t.server.checkChannels(); line != "" {
+		return onekey.Abort(line)
+	}
+	receivers, ok := t.server.broker.Admit(channel)
+	more := max(0, totalBytes-e.reserved)
+	if !ok || !e.call.tryReserve(int64(more)) {
+		return onekey.Abort(fmt.Sprintf("TRYAGAIN too many messages wait; a node publishes at most %d MiB a second", pubsub.BytesPerSecond>>20))
+	}
+	e.reserved += more
+	return onekey.Integer(int64(receivers))
+}
+
+// carryOut counts the refusals of a call that has ended, and publishes its messages unless it has failed. A write with an unknown
+// outcome fails its call.
+func (e *effects) carryOut() {
+	c := e.call
+	for _, r := range e.Refused {
+		c.countRefusal(r.Command, r.Reason)
+	}
+	if len(e.Messages) > 0 && c.failure == "" {
+		c.session.server.broker.Publish(e.Messages...)
+	}
+	c.release(int64(e.reserved))
+	c.effects = nil
+}

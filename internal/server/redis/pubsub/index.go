@@ -1,0 +1,145 @@
+package pubsub
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
+
+const (
+	// maxIndexBytes limits the subscriptions of a node. Each counts as subscriptionBytes and its name.
+	maxIndexBytes     = 64 << 20
+	subscriptionBytes = 384
+
+	// maxPatternBytes limits the different patterns of a node together, because it compares each message with all of them.
+	maxPatternBytes = 32 << 10
+)
+
+// Kind says what the name of a subscription is.
+type Kind uint8
+
+// The kinds.
+const (
+	Channel Kind = iota
+	Pattern
+	kinds
+)
+
+// subscriptions has those of one subscriber.
+type subscriptions struct {
+	since time.Duration // Mono of the first one
+	names [kinds]map[string]bool
+}
+
+// index has the subscriptions of a node. It has no entries for subscribers or names without any.
+type index struct {
+	bySubscriber map[Subscriber]*subscriptions
+	byName       [kinds]map[string]map[Subscriber]bool
+	bytes        int        // of all subscriptions
+	nameBytes    [kinds]int // of the keys of byName
+}
+
+func newIndex() *index {
+	return &index{bySubscriber: map[Subscriber]*subscriptions{}, byName: [kinds]map[string]map[Subscriber]bool{{}, {}}}
+}
+
+// checkSpace returns an error unless all names can be added.
+func (x *index) checkSpace(s Subscriber, kind Kind, names []string) error {
+	bytes, patternBytes := x.bytes, x.nameBytes[Pattern]
+	for _, name := range names {
+		if !x.byName[kind][name][s] {
+			bytes += subscriptionBytes + len(name)
+		}
+		if kind == Pattern && x.byName[kind][name] == nil {
+			patternBytes += len(name)
+		}
+	}
+	switch {
+	case bytes > maxIndexBytes:
+		return fmt.Errorf("the subscriptions of a node can have %d MiB, of which each takes %d bytes and its name; use more nodes", maxIndexBytes>>20, subscriptionBytes)
+	case patternBytes > maxPatternBytes:
+		return fmt.Errorf("the different patterns at a node can have %d KiB together; subscribe to channels instead", maxPatternBytes>>10)
+	}
+	return nil
+}
+
+func (x *index) add(now time.Duration, s Subscriber, kind Kind, name string) {
+	if x.byName[kind][name][s] {
+		return
+	}
+	if x.bySubscriber[s] == nil {
+		x.bySubscriber[s] = &subscriptions{since: now, names: [kinds]map[string]bool{{}, {}}}
+	}
+	if x.byName[kind][name] == nil {
+		x.byName[kind][name] = map[Subscriber]bool{}
+		x.nameBytes[kind] += len(name)
+	}
+	x.bySubscriber[s].names[kind][name] = true
+	x.byName[kind][name][s] = true
+	x.bytes += subscriptionBytes + len(name)
+}
+
+func (x *index) remove(s Subscriber, kind Kind, name string) {
+	if !x.byName[kind][name][s] {
+		return
+	}
+	x.bytes -= subscriptionBytes + len(name)
+	delete(x.bySubscriber[s].names[kind], name)
+	delete(x.byName[kind][name], s)
+	if x.count(s) == 0 {
+		delete(x.bySubscriber, s)
+	}
+	if len(x.byName[kind][name]) == 0 {
+		delete(x.byName[kind], name)
+		x.nameBytes[kind] -= len(name)
+	}
+}
+
+func (x *index) removeAll(s Subscriber) {
+	for kind := range kinds {
+		for _, name := range x.names(s, kind) {
+			x.remove(s, kind, name)
+		}
+	}
+}
+
+// count returns the number of a subscriber's channels and patterns.
+func (x *index) count(s Subscriber) int {
+	if own := x.bySubscriber[s]; own != nil {
+		return len(own.names[Channel]) + len(own.names[Pattern])
+	}
+	return 0
+}
+
+// names returns the channels or the patterns of a subscriber, sorted.
+func (x *index) names(s Subscriber, kind Kind) []string {
+	if own := x.bySubscriber[s]; own != nil {
+		return slices.Sorted(maps.Keys(own.names[kind]))
+	}
+	return nil
+}
+
+// receivers returns each subscription that matches a channel, with its pattern or nil. The caller may remove subscribers meanwhile.
+func (x *index) receivers(channel []byte) iter.Seq2[Subscriber, *string] {
+	return func(yield func(Subscriber, *string) bool) {
+		for s := range x.byName[Channel][string(channel)] {
+			if !yield(s, nil) {
+				return
+			}
+		}
+		for pattern, subscribers := range x.byName[Pattern] {
+			if !syntax.Matches([]byte(pattern), channel) {
+				continue
+			}
+			for s := range subscribers {
+				if !yield(s, new(pattern)) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package refusal
+
+// Reason says why a command is refused. The zero Reason means that it is not.
+type Reason uint8
+
+// The reasons.
+const (
+	None Reason = iota
+	NeedsGuarded
+	NeedsConditions
+	Flush
+	NoCommand
+	InTransaction
+	InScript
+	UndeclaredKey
+	LuaLibrary
+	Notifications
+	Limit
+	Upgrade
+	reasons
+)
+
+// Info describes a reason to operators.
+type Info struct {
+	Name   string // for metrics and JSON
+	Helps  string // database, setting, upgrade or nothing
+	Advice string // what is wrong, and what to do
+}
+
+// Info returns the description of a reason.
+func (r Reason) Info() Info {
+	const noHelp = "; no database or setting helps"
+	return [reasons]Info{
+		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; use database 1 (redis://host:port/1)"},
+		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; use database 1, or --redis-conditions local if it is no lock"},
+		Flush:           {"flush", "database", "the databases 0 and 1 cannot be flushed; keep the cache in one of the databases 2 to 15"},
+		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
+		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
+		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},
+		UndeclaredKey:   {"undeclared_key", "nothing", "a script uses a key that is not in KEYS" + noHelp},
+		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as cmsgpack or bit" + noHelp},
+		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
+		Limit:           {"limit", "nothing", "the command exceeds a limit of transactions, scripts or channels" + noHelp},
+		Upgrade:         {"upgrade", "upgrade", "a member may run a release that lacks this; upgrade all nodes"},
+	}[r]
+}
+
+// Kind is what is counted together.
+type Kind struct {
+	Command string
+	Reason  Reason
+}

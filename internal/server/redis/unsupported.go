@@ -1,0 +1,119 @@
+package redis
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
+
+// catalogue has the commands of all databases and settings, and so knows what helps against a refusal.
+type catalogue struct {
+	specs                    onekey.Table
+	ordinary, local, guarded map[string]*command // local is database 0 with Options.LocalConditions
+}
+
+func newCatalogue() catalogue {
+	specs := onekey.NewTable()
+	return catalogue{specs, newOrdinaryTable(specs, false), newOrdinaryTable(specs, true), newGuardedTable(specs)}
+}
+
+// tableOf returns the commands of a database.
+func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*command {
+	switch {
+	case database != 0:
+		return k.guarded
+	case localConditions:
+		return k.local
+	}
+	return k.ordinary
+}
+
+// whyRefused returns the reason for a command that some table refuses or lacks.
+func (k *catalogue) whyRefused(name string) refusal.Reason {
+	switch {
+	case k.guarded[name] == nil, k.guarded[name].flags&refused != 0:
+		return refusal.NoCommand
+	case name == "flushdb":
+		return refusal.Flush
+	case k.local[name].flags&refused != 0:
+		return refusal.NeedsGuarded
+	}
+	return refusal.NeedsConditions
+}
+
+// The commands of later releases of Redis, and the prefixes of the commands of common modules.
+const (
+	laterCommands  = "delex delifeq digest hgetdel hgetex hsetex msetex"
+	modulePrefixes = "bf cf cl cms ft json tdigest topk ts"
+)
+
+// shownName returns the name under which a command is counted. It is never a text that a client has chosen freely.
+func (k *catalogue) shownName(name string) string {
+	module, _, hasDot := strings.Cut(name, ".")
+	switch {
+	case k.guarded[name] != nil, slices.Contains(strings.Fields(laterCommands), name), slices.Contains(refusedSubcommands(), name):
+		return strings.ToUpper(name)
+	case hasDot && slices.Contains(strings.Fields(modulePrefixes), module):
+		return strings.ToUpper(module) + ".*"
+	}
+	return refusal.Other
+}
+
+// refusedSubcommands has what Redis 7.2 executes, and the handlers of these commands refuse. Subcommands that Redis 7.2 lacks too do
+// not count, because libraries try them on each new connection.
+func refusedSubcommands() []string {
+	return []string{
+		"client kill", "client pause", "client unpause", "client unblock", "client tracking", "client trackinginfo", "client caching", "client getredir",
+		"config set", "config rewrite", "config resetstat", "script kill", "script debug", "command getkeysandflags",
+		"acl cat", "acl deluser", "acl dryrun", "acl genpass", "acl getuser", "acl list", "acl load", "acl log", "acl save", "acl setuser", "acl users",
+	}
+}
+
+// refusedSubcommand returns the entry of refusedSubcommands for the arguments of a command, or nothing.
+func refusedSubcommand(name string, args [][]byte) string {
+	switch name {
+	case "client", "config", "script", "command", "acl":
+		if len(args) > 1 && slices.Contains(refusedSubcommands(), name+" "+lowerName(args[1])) {
+			return name + " " + lowerName(args[1])
+		}
+	}
+	return ""
+}
+
+func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }
+
+// Refusals returns the counts of the commands that the node has refused as unsupported.
+func (s *Server) Refusals() []nodestatus.RedisRefusal { return s.refusals.List() }
+
+// countIfMissing counts a command that the selected database does not have. Clients that have not said who they are cannot
+// raise the alert.
+func (c *call) countIfMissing(args [][]byte) {
+	switch t := c.session; {
+	case t.in.stranger:
+	case c.command == nil, c.command.flags&refused != 0:
+		name := lowerName(args[0])
+		c.countRefusal(name, t.server.catalogue.whyRefused(name))
+	case c.keys == 0:
+		if name := refusedSubcommand(c.command.name, args); name != "" {
+			c.countRefusal(name, refusal.NoCommand)
+		}
+	}
+}
+
+// unsupported is refuse for a command that Redis would execute.
+func (c *call) unsupported(why refusal.Reason, line string) {
+	c.countRefusal(c.command.name, why)
+	c.refuse(line)
+}
+
+// countRefusal counts a refusal of the call, or of a command within it.
+func (c *call) countRefusal(name string, why refusal.Reason) {
+	s := c.session.server
+	kind := refusal.Kind{Command: s.catalogue.shownName(name), Reason: why}
+	s.refusals.Add(time.Now(), kind, c.database, c.session.conn.RemoteAddr().String())
+}
