@@ -4479,8 +4479,10 @@ type Propose struct {
 	Open   uint64 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
 	// Begin_by is the time from which the request is not executed, in nanoseconds on the monotonic
 	// clock of the receiver's process start. 0 means that there is no limit.
-	Start         uint64 `protobuf:"fixed64,6,opt,name=start,proto3" json:"start,omitempty"`
-	BeginBy       uint64 `protobuf:"varint,7,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
+	Start   uint64 `protobuf:"fixed64,6,opt,name=start,proto3" json:"start,omitempty"`
+	BeginBy uint64 `protobuf:"varint,7,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
+	// Step is present if the request is part of a transaction. It needs format 17.
+	Step          *ProposedStep `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4564,6 +4566,121 @@ func (x *Propose) GetBeginBy() uint64 {
 	return 0
 }
 
+func (x *Propose) GetStep() *ProposedStep {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+// ProposedStep is what a transaction across guarded keys does with one of them.
+type ProposedStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Kind is a StepKind of package core. Only a hold and a commit come with a write.
+	Kind uint32 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Id names one attempt of the transaction.
+	Id uint64 `protobuf:"fixed64,2,opt,name=id,proto3" json:"id,omitempty"`
+	// Losses is how often the transaction has started again. A read with losses reserves the key.
+	Losses uint32 `protobuf:"varint,3,opt,name=losses,proto3" json:"losses,omitempty"`
+	// Stamp is the one that the attempt has read.
+	Stamp uint64 `protobuf:"varint,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// Writes says that the key gets the value of the write.
+	Writes bool `protobuf:"varint,5,opt,name=writes,proto3" json:"writes,omitempty"`
+	// Last is the key whose write commits a hold, if it still has last_stamp.
+	Last      []byte `protobuf:"bytes,6,opt,name=last,proto3" json:"last,omitempty"`
+	LastStamp uint64 `protobuf:"varint,7,opt,name=last_stamp,json=lastStamp,proto3" json:"last_stamp,omitempty"`
+	// Held has the other keys of a commit.
+	Held          [][]byte `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProposedStep) Reset() {
+	*x = ProposedStep{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProposedStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProposedStep) ProtoMessage() {}
+
+func (x *ProposedStep) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProposedStep.ProtoReflect.Descriptor instead.
+func (*ProposedStep) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ProposedStep) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *ProposedStep) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ProposedStep) GetLosses() uint32 {
+	if x != nil {
+		return x.Losses
+	}
+	return 0
+}
+
+func (x *ProposedStep) GetStamp() uint64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+func (x *ProposedStep) GetWrites() bool {
+	if x != nil {
+		return x.Writes
+	}
+	return false
+}
+
+func (x *ProposedStep) GetLast() []byte {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *ProposedStep) GetLastStamp() uint64 {
+	if x != nil {
+		return x.LastStamp
+	}
+	return 0
+}
+
+func (x *ProposedStep) GetHeld() [][]byte {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
 // ProposedWrite is a put or delete of a guarded key.
 type ProposedWrite struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -4582,7 +4699,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4711,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4724,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -4657,14 +4774,19 @@ type ProposedValue struct {
 	// Ttl is set in a write whose value lasts so many nanoseconds, whatever the wall clocks show.
 	Ttl uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Left is set in a result whose value expires. It lasts at least so many nanoseconds.
-	Left          uint64 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`
+	Left uint64 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`
+	// Stamp is set in the result of a step.
+	Stamp uint64 `protobuf:"varint,7,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
+	// It needs format 17.
+	Time          int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4798,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4811,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -4734,12 +4856,26 @@ func (x *ProposedValue) GetLeft() uint64 {
 	return 0
 }
 
+func (x *ProposedValue) GetStamp() uint64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+func (x *ProposedValue) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Proposed is the result of a Propose.
 type Proposed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Code  Code                   `protobuf:"varint,1,opt,name=code,proto3,enum=dynamo.v1.Code" json:"code,omitempty"`
 	Value *ProposedValue         `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Again says that another write has the turn, and that the sender should repeat its own.
+	// Again says that the request waits for a turn or a transaction, and should be repeated.
 	Again bool `protobuf:"varint,3,opt,name=again,proto3" json:"again,omitempty"`
 	// Clock is the monotonic clock of the answering process start, in nanoseconds.
 	Start         uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
@@ -4750,7 +4886,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4762,7 +4898,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4775,7 +4911,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -4825,7 +4961,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4973,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4986,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -4885,7 +5021,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +5033,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +5046,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -4977,7 +5113,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5125,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5138,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -5070,7 +5206,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5218,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5231,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -5154,7 +5290,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5302,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5315,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -5224,7 +5360,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5236,7 +5372,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5249,7 +5385,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -5300,7 +5436,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5448,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5461,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -5399,7 +5535,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5547,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5560,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -5477,7 +5613,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5489,7 +5625,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5502,7 +5638,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -5554,7 +5690,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5566,7 +5702,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5579,7 +5715,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -5623,7 +5759,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5771,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5784,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -5711,7 +5847,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5859,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5872,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -5769,7 +5905,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5781,7 +5917,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5794,7 +5930,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -5835,7 +5971,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +5983,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +5996,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -5880,7 +6016,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +6028,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +6041,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -5966,7 +6102,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6114,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6127,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -6150,7 +6286,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6162,7 +6298,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6175,7 +6311,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -6231,7 +6367,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6243,7 +6379,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6256,7 +6392,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -6301,7 +6437,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6313,7 +6449,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6326,7 +6462,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -6407,7 +6543,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6555,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6568,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Member) GetId() string {
@@ -6639,7 +6775,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6651,7 +6787,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6664,7 +6800,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -6745,7 +6881,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6757,7 +6893,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6770,7 +6906,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Options) GetR() uint32 {
@@ -6849,14 +6985,16 @@ type Result struct {
 	// Number is the result of an update.
 	Number int64 `protobuf:"zigzag64,7,opt,name=number,proto3" json:"number,omitempty"`
 	// Found is the snapshot of the key before a transaction. It needs format 15.
-	Found         []byte `protobuf:"bytes,8,opt,name=found,proto3" json:"found,omitempty"`
+	Found []byte `protobuf:"bytes,8,opt,name=found,proto3" json:"found,omitempty"`
+	// Found_at is the owner's clock then, in nanoseconds since 1970. It needs format 17.
+	FoundAt       int64 `protobuf:"fixed64,9,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6868,7 +7006,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +7019,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Result) GetCode() Code {
@@ -6938,6 +7076,13 @@ func (x *Result) GetFound() []byte {
 		return x.Found
 	}
 	return nil
+}
+
+func (x *Result) GetFoundAt() int64 {
+	if x != nil {
+		return x.FoundAt
+	}
+	return 0
 }
 
 var File_dynamo_v1_peer_proto protoreflect.FileDescriptor
@@ -7230,7 +7375,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12(\n" +
 	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"#\n" +
 	"\tForgotten\x12\x16\n" +
-	"\x06except\x18\x01 \x03(\rR\x06except\"\xc4\x01\n" +
+	"\x06except\x18\x01 \x03(\rR\x06except\"\xf1\x01\n" +
 	"\aPropose\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12.\n" +
@@ -7238,20 +7383,33 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06serial\x18\x04 \x01(\x04R\x06serial\x12\x12\n" +
 	"\x04open\x18\x05 \x01(\x04R\x04open\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
-	"\bbegin_by\x18\a \x01(\x04R\abeginBy\"\xb9\x01\n" +
+	"\bbegin_by\x18\a \x01(\x04R\abeginBy\x12+\n" +
+	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\"\xbf\x01\n" +
+	"\fProposedStep\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06losses\x18\x03 \x01(\rR\x06losses\x12\x14\n" +
+	"\x05stamp\x18\x04 \x01(\x04R\x05stamp\x12\x16\n" +
+	"\x06writes\x18\x05 \x01(\bR\x06writes\x12\x12\n" +
+	"\x04last\x18\x06 \x01(\fR\x04last\x12\x1d\n" +
+	"\n" +
+	"last_stamp\x18\a \x01(\x04R\tlastStamp\x12\x12\n" +
+	"\x04held\x18\b \x03(\fR\x04held\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
 	"\x05value\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x16\n" +
 	"\x06losses\x18\x04 \x01(\rR\x06losses\x12\x14\n" +
-	"\x05above\x18\x05 \x01(\x04R\x05above\"\x91\x01\n" +
+	"\x05above\x18\x05 \x01(\x04R\x05above\"\xbb\x01\n" +
 	"\rProposedValue\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x10R\aexpires\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x10\n" +
 	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x12\n" +
-	"\x04left\x18\x06 \x01(\x04R\x04left\"\xa1\x01\n" +
+	"\x04left\x18\x06 \x01(\x04R\x04left\x12\x14\n" +
+	"\x05stamp\x18\a \x01(\x04R\x05stamp\x12\x12\n" +
+	"\x04time\x18\b \x01(\x10R\x04time\"\xa1\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
@@ -7434,7 +7592,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
 	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\x12\x1b\n" +
-	"\tif_exists\x18\t \x01(\bR\bifExists\"\xf5\x01\n" +
+	"\tif_exists\x18\t \x01(\bR\bifExists\"\x90\x02\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +
@@ -7443,7 +7601,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03set\x18\x05 \x01(\fR\x03set\x12\x18\n" +
 	"\acontext\x18\x06 \x01(\fR\acontext\x12\x16\n" +
 	"\x06number\x18\a \x01(\x12R\x06number\x12\x14\n" +
-	"\x05found\x18\b \x01(\fR\x05found*O\n" +
+	"\x05found\x18\b \x01(\fR\x05found\x12\x19\n" +
+	"\bfound_at\x18\t \x01(\x10R\afoundAt*O\n" +
 	"\x05Phase\x12\x15\n" +
 	"\x11PHASE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -7542,7 +7701,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -7596,32 +7755,33 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Forget)(nil),        // 49: dynamo.v1.Forget
 	(*Forgotten)(nil),     // 50: dynamo.v1.Forgotten
 	(*Propose)(nil),       // 51: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 52: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 53: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 54: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 55: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 56: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 57: dynamo.v1.Prepared
-	(*Accept)(nil),        // 58: dynamo.v1.Accept
-	(*Accepted)(nil),      // 59: dynamo.v1.Accepted
-	(*Erase)(nil),         // 60: dynamo.v1.Erase
-	(*Scan)(nil),          // 61: dynamo.v1.Scan
-	(*Scanned)(nil),       // 62: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 63: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 64: dynamo.v1.Vote
-	(*Voted)(nil),         // 65: dynamo.v1.Voted
-	(*Ballot)(nil),        // 66: dynamo.v1.Ballot
-	(*Refused)(nil),       // 67: dynamo.v1.Refused
-	(*Gossip)(nil),        // 68: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 69: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 70: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 71: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 72: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 73: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 74: dynamo.v1.Member
-	(*Fill)(nil),          // 75: dynamo.v1.Fill
-	(*Options)(nil),       // 76: dynamo.v1.Options
-	(*Result)(nil),        // 77: dynamo.v1.Result
+	(*ProposedStep)(nil),  // 52: dynamo.v1.ProposedStep
+	(*ProposedWrite)(nil), // 53: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 54: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 55: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 56: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 57: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 58: dynamo.v1.Prepared
+	(*Accept)(nil),        // 59: dynamo.v1.Accept
+	(*Accepted)(nil),      // 60: dynamo.v1.Accepted
+	(*Erase)(nil),         // 61: dynamo.v1.Erase
+	(*Scan)(nil),          // 62: dynamo.v1.Scan
+	(*Scanned)(nil),       // 63: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 64: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 65: dynamo.v1.Vote
+	(*Voted)(nil),         // 66: dynamo.v1.Voted
+	(*Ballot)(nil),        // 67: dynamo.v1.Ballot
+	(*Refused)(nil),       // 68: dynamo.v1.Refused
+	(*Gossip)(nil),        // 69: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 70: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 71: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 72: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 73: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 74: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 75: dynamo.v1.Member
+	(*Fill)(nil),          // 76: dynamo.v1.Fill
+	(*Options)(nil),       // 77: dynamo.v1.Options
+	(*Result)(nil),        // 78: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -7632,11 +7792,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	31, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	34, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	35, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	67, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	68, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	36, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	37, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	68, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	69, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	69, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	70, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	38, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	39, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	21, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -7651,8 +7811,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	48, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
 	49, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
 	50, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	64, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	65, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	65, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	66, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
 	42, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
 	43, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	19, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
@@ -7660,14 +7820,14 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	23, // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
 	24, // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
 	51, // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	54, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	56, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	57, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	58, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	59, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	60, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	61, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	62, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	55, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	57, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	58, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	59, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	60, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	61, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	62, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	63, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
 	25, // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
 	26, // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
 	40, // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
@@ -7680,51 +7840,52 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	16, // 53: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
 	29, // 54: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
 	2,  // 55: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	76, // 56: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	77, // 57: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	77, // 56: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	78, // 57: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
 	41, // 58: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
 	41, // 59: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
 	13, // 60: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
 	41, // 61: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
 	47, // 62: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
 	47, // 63: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	52, // 64: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 65: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	53, // 66: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 67: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	53, // 68: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	55, // 69: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	55, // 70: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	55, // 71: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	55, // 72: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	63, // 73: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	66, // 74: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	66, // 75: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	66, // 76: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	66, // 77: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 78: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	70, // 79: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	70, // 80: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	74, // 81: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 82: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	72, // 83: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	73, // 84: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	71, // 85: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 86: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 87: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 88: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	75, // 89: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 90: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 91: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 92: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 93: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 94: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 95: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	95, // [95:96] is the sub-list for method output_type
-	94, // [94:95] is the sub-list for method input_type
-	94, // [94:94] is the sub-list for extension type_name
-	94, // [94:94] is the sub-list for extension extendee
-	0,  // [0:94] is the sub-list for field type_name
+	53, // 64: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	52, // 65: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	8,  // 66: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	54, // 67: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 68: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	54, // 69: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	56, // 70: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	56, // 71: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	56, // 72: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	56, // 73: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	64, // 74: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	67, // 75: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	67, // 76: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	67, // 77: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	67, // 78: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 79: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	71, // 80: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	71, // 81: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	75, // 82: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 83: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	73, // 84: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	74, // 85: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	72, // 86: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 87: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 88: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 89: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	76, // 90: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 91: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 92: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 93: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 94: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 95: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 96: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	96, // [96:97] is the sub-list for method output_type
+	95, // [95:96] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -7788,7 +7949,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   69,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

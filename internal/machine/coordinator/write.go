@@ -63,6 +63,9 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	}
 	local := w.localWrite(now)
 	res := r.c.writeInTurn(now, &local, out)
+	if res.Found != nil && r.c.view.Agreed >= core.FormatTransactions {
+		res.Found.At = local.Wall
+	}
 	switch {
 	case res.Code == core.CodeOK:
 		w.repeated, w.found = res.Repeated, res.Found

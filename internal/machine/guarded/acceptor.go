@@ -121,23 +121,19 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 	m.reply(now, e, answer, v.batch, out)
 }
 
-// accept answers the second question of a round. A full disk accepts only deletes, and values no larger than its own.
+// accept answers the second question of a round.
 func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes {
 		return
 	}
 	next, err := decodeState(q.State)
-	fits := func() bool {
-		own := valueIn(v.state)
-		return !next.value.Exists() || own.Exists() && len(next.value.Data) <= len(own.Data)
-	}
 	switch {
 	case err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest():
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
-	case !m.space.Reserve(q.Key, len(q.State), fits):
+	case !m.space.Reserve(q.Key, len(q.State), func() bool { return fitsFullDisk(v.state, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		promised := v.highest()
@@ -149,6 +145,19 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
 	}
+}
+
+// fitsFullDisk reports whether a full disk accepts the next state in place of its own: a delete, a value that is no larger, or the
+// end of a hold, but no new hold.
+func fitsFullDisk(stored []byte, next *state) bool {
+	own, _ := decodeState(stored)
+	switch {
+	case own.hold != nil && next.hold == nil:
+		return true
+	case next.hold != nil && (own.hold == nil || own.hold.id != next.hold.id):
+		return false
+	}
+	return !next.value.Exists() || own.value.Exists() && len(next.value.Data) <= len(own.value.Data)
 }
 
 // store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
@@ -248,8 +257,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 			return
 		}
 		if !q.Data {
-			short := headOf(r.state)
-			r.state = short.encode()
+			r.state = withoutData(r.state)
 		}
 		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r)})
 	})

@@ -55,6 +55,9 @@ func (r *rounds) reportsExpiry(v voter) bool {
 
 // agreesOnExpiry reports whether the answers prove that the value has expired. A voter that lacks it would take the others' age.
 func (r *rounds) agreesOnExpiry(now core.Now) bool {
+	if r.next.hold != nil && !bug.On(bug.HeldValueExpires) {
+		return false
+	}
 	if r.next.began == 0 {
 		return isExpired(&r.next.value, 0, now.Wall)
 	}

@@ -57,10 +57,13 @@ type Machine struct {
 	answers []ownAnswer         // that they get at the end of this step
 	usual   time.Duration       // their mean duration lately
 	owners  []id.Node           // memory for ownersOf
+	// formatTill is the Mono until which this shard asks the members to agree on core.FormatTransactions.
+	formatTill time.Duration
 
 	// The proposer.
 	rounds    map[string]*rounds             // by store key
 	turns     map[string]*turn               // by store key
+	blocked   map[string]*blockedKey         // by store key
 	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard for which owners have refused a round
 	proposals int
 	forPeers  int           // the proposals that peers wait for
@@ -87,8 +90,9 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
-		rounds: map[string]*rounds{}, turns: map[string]*turn{}, promises: map[ring.Partition]core.Ballot{},
-		records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
+		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
+		promises: map[ring.Partition]core.Ballot{},
+		records:  newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
 	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
@@ -252,6 +256,14 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 	return r
 }
 
+// NeedsFormat returns the format that a transaction waits for, or 0.
+func (m *Machine) NeedsFormat(now core.Now) core.Format {
+	if now.Mono < m.formatTill && m.view.Agreed < core.FormatTransactions {
+		return core.FormatTransactions
+	}
+	return 0
+}
+
 // Count adds the counters since the start.
 func (m *Machine) Count(to *core.Counters) {
 	to.Add(&core.Counters{Requests: m.requests, Guarded: m.counters, ExpiredRequests: m.expired})
@@ -292,6 +304,14 @@ func (m *Machine) hasStableVote() bool {
 func (m *Machine) reach(n id.Node) (core.Peer, bool) {
 	peer, ok := m.view.Peer(n)
 	return peer, n == m.config.Self || ok && peer.Status != core.Dead && !m.isSilent(n)
+}
+
+// partitionOf returns the partition of a key, or 0 while this node has no guard.
+func (m *Machine) partitionOf(key core.GuardedKey) ring.Partition {
+	if m.view.Guard == nil {
+		return 0
+	}
+	return m.view.Guard.At(key.Position())
 }
 
 func (m *Machine) isMember(n id.Node) bool {

@@ -116,6 +116,8 @@ type listing struct {
 	page
 	request *core.Request
 	tries   int
+	items   []core.GuardedItem // of the result; those without a value are left out at the end
+	reads   int                // of held keys, that have not ended
 }
 
 // list starts an OpGuardedList.
@@ -162,23 +164,63 @@ func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 func (l *listing) settle(now core.Now, out *core.Out) {
 	switch {
 	case l.majority(hasVoted):
-		result := &core.GuardedPage{Through: l.through, Done: l.through.IsZero()}
-		for _, s := range l.merged() {
-			v := valueIn(s.State)
-			if needsWallClock(v) && l.m.clockCode(now) == core.CodeWrongClock {
-				l.end(core.Result{Code: core.CodeWrongClock}, out)
-				return
-			}
-			if v.Exists() && !isExpired(v, s.Lived, now.Wall) {
-				v.TTL = 0
-				result.Items = append(result.Items, core.GuardedItem{Key: s.Key, Value: *v})
-			}
-		}
-		l.end(core.Result{Code: core.CodeOK, GuardedPage: result}, out)
+		l.collect(now, out)
 	case l.obstacle() != core.CodeOK:
 		l.end(core.Result{Code: l.obstacle()}, out)
 	case !l.majority(mayVote):
 		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
+	}
+}
+
+// collect takes the items from the owners' answers. It reads each held key, because its transaction may have committed.
+func (l *listing) collect(now core.Now, out *core.Out) {
+	for _, s := range l.merged() {
+		switch v := valueIn(s.State); {
+		case holdIn(s.State) != nil:
+			l.readHeld(now, s.Key, out)
+		case needsWallClock(v) && l.m.clockCode(now) == core.CodeWrongClock:
+			l.end(core.Result{Code: core.CodeWrongClock}, out)
+			return
+		case v.Exists() && !isExpired(v, s.Lived, now.Wall):
+			l.items = append(l.items, core.GuardedItem{Key: s.Key, Value: l.shown(v)})
+		}
+	}
+	l.m.start(&l.ticket, l) // further answers of owners do not count
+	l.m.wakeAt(&l.ticket, l.request.Deadline)
+	l.endIfComplete(out)
+}
+
+// readHeld adds an item, and starts to read its value.
+func (l *listing) readHeld(now core.Now, key core.GuardedKey, out *core.Out) {
+	i := len(l.items)
+	l.items = append(l.items, core.GuardedItem{Key: key})
+	l.reads++
+	l.m.request(now, key, nil, out, func(_ core.Now, a *core.Proposed, out *core.Out) {
+		l.reads--
+		switch {
+		case l.id == 0: // the list has ended
+		case isResult(a.Code):
+			l.items[i].Value = l.shown(&a.Value)
+			l.endIfComplete(out)
+		default:
+			l.end(core.Result{Code: a.Code}, out)
+		}
+	})
+}
+
+// shown returns what the list shows of a value.
+func (l *listing) shown(v *core.GuardedValue) core.GuardedValue {
+	item := core.GuardedValue{Type: v.Type, Expires: v.Expires, Version: v.Version}
+	if l.request.List.Data {
+		item.Data = v.Data
+	}
+	return item
+}
+
+func (l *listing) endIfComplete(out *core.Out) {
+	if l.reads == 0 {
+		items := slices.DeleteFunc(l.items, func(item core.GuardedItem) bool { return !item.Value.Exists() })
+		l.end(core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // The requests of this node's clients wait for a limiter before any node is asked. Otherwise a burst would delay all of them so much
@@ -20,9 +21,10 @@ func newLimiter(c Config) *admission.RequestLimiter[*request] {
 	return admission.NewRequestLimiter[*request](admission.IdleRunning, cmp.Or(c.MaxRunning, maxRequests))
 }
 
-// admit begins a new request, lets it wait or refuses it.
+// admit begins a new request, lets it wait or refuses it. The writes of a transaction do not wait, because the running requests may
+// wait for them.
 func (r *request) admit(now core.Now, out *core.Out) {
-	if r.m.limiter.MayBegin(now.Mono) {
+	if r.Guarded.Step != nil && r.Op.IsWrite() || r.m.limiter.MayBegin(now.Mono) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
 		r.m.refused++
@@ -63,12 +65,16 @@ func (r *request) expire(code core.Code, out *core.Out) {
 
 // target returns how long the request should take. Its owners may be in other datacentres.
 func (r *request) target() time.Duration {
-	trip := time.Duration(0)
-	for _, n := range r.m.ownersOf(r.partition) {
-		peer, _ := r.m.view.Peer(n)
+	return r.m.config.PeerTimeout/fastShare + tripsPerRequest*r.m.longestTrip(r.partition)
+}
+
+// longestTrip returns the time of a round trip to the most distant owner of a partition.
+func (m *Machine) longestTrip(p ring.Partition) (trip time.Duration) {
+	for _, n := range m.ownersOf(p) {
+		peer, _ := m.view.Peer(n)
 		trip = max(trip, peer.Trip)
 	}
-	return r.m.config.PeerTimeout/fastShare + tripsPerRequest*trip
+	return trip
 }
 
 // Waiting returns the number of requests that wait for the limiter.

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -39,7 +40,7 @@ type request struct {
 	m         *Machine
 	key       core.GuardedKey
 	partition ring.Partition
-	serial    uint64        // of a write; of its first try if it only sets the expiry
+	serial    uint64        // of a write that must not be executed twice; of its first try if it only sets the expiry
 	try       uint64        // how often a write that only sets the expiry has lost
 	clock     time.Duration // the wall time at which Mono was 0, when its end was computed
 	began     time.Duration // Mono
@@ -76,7 +77,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
-	case max(m.view.Agreed, m.view.Possible) < core.FormatGuarded:
+	case max(m.view.Agreed, m.view.Possible) < formatOf(q):
 		m.finish(q, core.NotExecuted(core.CodeUnsupported), out)
 	case m.clients >= maxRequests:
 		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
@@ -89,8 +90,11 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			Request: q, m: m, key: core.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
 			clock: now.Wall - now.Mono,
 		}
-		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-		if m.clients++; q.Op.IsWrite() {
+		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge, cmp.Or(q.Guarded.Until, core.Never))
+		if m.view.Agreed < core.FormatTransactions {
+			r.prepareForOlderFormat(now)
+		}
+		if m.clients++; q.Op.IsWrite() && !q.Guarded.Step.CleansUp() {
 			m.serial++
 			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
 			if q.Options.OnlyExpiry {
@@ -100,6 +104,25 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 		r.admit(now, out)
 	}
 	m.endStep(now, out)
+}
+
+// formatOf returns the format that all members must read before a request can begin.
+func formatOf(q *core.Request) core.Format {
+	if q.Guarded.Step != nil {
+		return core.FormatTransactions
+	}
+	return core.FormatGuarded
+}
+
+// prepareForOlderFormat lets a transaction ask the members to agree on its format. A plain write goes without the time of its script.
+func (r *request) prepareForOlderFormat(now core.Now) {
+	switch {
+	case r.Guarded.Step != nil:
+		r.m.formatTill = now.Mono + needFor
+	case r.Guarded.Write.Value.Time != 0:
+		r.Guarded = new(*r.Guarded)
+		r.Guarded.Write.Value.Time = 0
+	}
 }
 
 // finish answers a client.
@@ -141,8 +164,8 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 }
 
 func (r *request) message() *core.Propose {
-	message := &core.Propose{Key: r.key}
-	if r.Op.IsWrite() {
+	message := &core.Propose{Key: r.key, Step: r.Guarded.Step}
+	if r.serial != 0 {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
@@ -182,7 +205,9 @@ func (r *request) obstacle(now core.Now) core.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
 		return core.CodeNoMajority
-	case r.Guarded.Write.Value.Expires == 0 || r.sent > 0 || r.proposed:
+	case r.Guarded.Step != nil && r.m.view.Agreed < core.FormatTransactions:
+		return core.CodeNotReady
+	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK
 	case (now.Wall - now.Mono - r.clock).Abs() > core.NormalClockError: // the end was computed by another clock
 		return core.CodeWrongClock
@@ -194,13 +219,17 @@ func (r *request) obstacle(now core.Now) core.Code {
 func (r *request) nextNode(now core.Now) (id.Node, bool) {
 	m := r.m
 	for _, n := range m.ownersOf(r.partition) {
-		peer, reached := m.reach(n)
-		live := n == m.config.Self || reached && peer.Status == core.Alive && m.contact(n).avoided <= now.Mono && m.view.Agreed >= core.FormatGuarded
-		if live && !slices.Contains(r.asked, n) {
+		if m.isLive(now, n) && !slices.Contains(r.asked, n) {
 			return n, true
 		}
 	}
 	return m.config.Self, !slices.Contains(r.asked, m.config.Self)
+}
+
+// isLive reports whether a node should be asked to propose.
+func (m *Machine) isLive(now core.Now, n id.Node) bool {
+	peer, reached := m.reach(n)
+	return n == m.config.Self || reached && peer.Status == core.Alive && m.contact(n).avoided <= now.Mono && m.view.Agreed >= core.FormatGuarded
 }
 
 // ownersOf returns the owners of a partition in the older live group. Before the first guard they are those of the
@@ -271,7 +300,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 	switch r.noteAnswer(from); {
 	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)
-	case a.Code == core.CodeOK || a.Code == core.CodeNotFound || a.Code == core.CodeConditionFailed:
+	case isResult(a.Code):
 		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
 		r.end(now, a.Code, &a.Value, out)
 	case r.failed:
@@ -286,6 +315,11 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		}
 		r.askNext(now, out)
 	}
+}
+
+// isResult reports whether the code of an answer says what the owners have decided.
+func isResult(code core.Code) bool {
+	return code == core.CodeOK || code == core.CodeNotFound || code == core.CodeConditionFailed
 }
 
 // awaits reports whether a node is the one that was asked last.

@@ -2,6 +2,7 @@ package guarded
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -35,9 +36,17 @@ type proposal struct {
 	request *request
 	done    func(core.Now, *core.GuardedValue) // of background work, which needs a whole round
 
-	code    core.Code // of its execution in the present round
-	version uint64
+	code     core.Code // of its execution in the present round
+	version  uint64
+	admitted bool // it has come before the present reservation
 }
+
+// onlyReads reports whether a single question can answer the proposal.
+func (p *proposal) onlyReads() bool { return p.Write == nil && p.done == nil && !p.Step.CleansUp() }
+
+func (p *proposal) isPlainWrite() bool { return p.Write != nil && p.Step == nil }
+
+func (p *proposal) endsHold() bool { return p.Step.Is(core.InstallStep) || p.Step.Is(core.ReleaseStep) }
 
 // rounds runs the rounds for one key, one after the other, while requests wait for it.
 type rounds struct {
@@ -129,7 +138,7 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
 
 // dropTTL lets the value of a write expire by wall clocks, as long as members may run a release that knows no ages.
 func (m *Machine) dropTTL(p *proposal) {
-	if p.Write != nil && p.Write.Value.TTL != 0 && (m.view.Agreed < core.FormatAges || bug.On(bug.GuardedWallTTL)) {
+	if p.isPlainWrite() && p.Write.Value.TTL != 0 && (m.view.Agreed < core.FormatAges || bug.On(bug.GuardedWallTTL)) {
 		message, write := *p.Propose, *p.Write
 		write.Value.TTL, message.Write, p.Propose = 0, &write, &message
 	}
@@ -156,7 +165,10 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
 	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
 	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
-	if r.dropLate(now, out); len(r.waiting) == 0 {
+	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
+		r.unblock()
+	}
+	if r.selectWaiting(now, out); len(r.waiting) == 0 {
 		m.end(&r.ticket)
 		delete(m.rounds, string(r.key.Data()))
 		return
@@ -167,7 +179,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	}
 	question := &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
 	own, _ := m.load(r.key, out)
-	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.Write != nil || p.done != nil }) {
+	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() }) {
 		r.step, r.running, r.waiting = reading, r.waiting, nil
 	} else {
 		lowest := m.firstBallot()
@@ -183,7 +195,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
 		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
 		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
-			return p.done != nil || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
+			return p.done != nil || p.Step.CleansUp() || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
 		})
 	}
 	r.ask(now, question, len(own.state), out)
@@ -205,14 +217,15 @@ func (m *Machine) firstBallot() core.Ballot {
 	return core.FirstBallot(m.view.Guard.Name.Number)
 }
 
-// dropLate ends the waiting proposals whose time is over. Outcomes are not kept for later ones.
-func (r *rounds) dropLate(now core.Now, out *core.Out) {
+// selectWaiting ends the waiting proposals whose time is over, because outcomes are not kept for later ones. It also removes those
+// that must wait for a reservation.
+func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
 		late := p.deadline <= now.Mono
 		if late {
 			r.m.answer(now, p, core.Proposed{Code: core.CodeTimeout}, out)
 		}
-		return late
+		return late || r.m.waitsForReservation(now, p)
 	})
 }
 
@@ -315,9 +328,10 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 	code := core.CodeOK
 	if r.next, err = decodeState(r.found.State); err != nil {
 		code = core.CodeUnsupported
-	} else if needsWallClock(&r.next.value) && !bug.On(bug.GuardedWrongClock) {
+	} else if r.next.needsWallClock() && !bug.On(bug.GuardedWrongClock) {
 		code = r.m.clockCode(now)
 	}
+	r.next.deriveStamp(r.found.Accepted)
 	if code != core.CodeOK {
 		r.fail(now, code, out)
 	}
@@ -327,7 +341,7 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 // execute applies the waiting proposals to the state that was found, and asks the owners to accept the result.
 func (r *rounds) execute(now core.Now, out *core.Out) {
 	invariant.Check(len(r.running) == 0, "a round executes its proposals after the promises")
-	r.dropLate(now, out)
+	r.selectWaiting(now, out)
 	if r.guard.Name != r.m.view.Guard.NameOrZero() || len(r.waiting) == 0 {
 		r.begin(now, false, out)
 		return
@@ -335,36 +349,63 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	if !r.decode(now, out) {
 		return
 	}
-	if r.next.age(r.found.Age); r.agreesOnExpiry(now) {
-		r.next.remove()
-	}
+	r.next.age(r.found.Age)
+	r.expire(now)
 	for _, p := range r.waiting {
 		if p.Write != nil {
 			r.next.advance(p.start, p.Open)
 		}
 	}
-	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.losses(), a.losses()) })
+	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.rank(), a.rank()) })
 	n, found := 0, r.next.value.Version
 	for version := uint64(r.first); n < len(r.waiting) && version <= uint64(r.last); n++ {
-		p := r.waiting[n]
-		if p.code = core.CodeOK; p.Write == nil {
-			continue
-		}
-		if p.code, p.version = r.next.write(p.start, p.Propose, version); p.version == version {
+		if r.apply(now, r.waiting[n], version) {
 			version++
-		}
-		if isExpired(&r.next.value, 0, now.Wall) { // the client has named a time that is past
-			r.next.remove()
-		}
-		if p.request != nil {
-			p.request.proposed = true
 		}
 	}
 	r.checkNext(found)
 	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
-	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.next.encode()}
+	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext()}
 	question.Lived, _ = r.ages()
 	r.ask(now, question, len(question.State), out)
+}
+
+// apply executes a proposal on the next state, and reports whether it has used up a version.
+func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
+	switch {
+	case p.Step.CleansUp():
+		p.code, p.version = r.next.cleanUp(p.Step, version), version
+	case p.Write != nil:
+		p.code, p.version = r.next.write(p.start, p.Propose, version)
+	default:
+		p.code = core.CodeOK
+		return false
+	}
+	r.expire(now) // the client may have named a time that is past, or a hold may have ended
+	if p.request != nil && p.code != codeHeld {
+		p.request.proposed = true
+	}
+	return p.version == version
+}
+
+// expire removes the next value if it has expired.
+func (r *rounds) expire(now core.Now) {
+	if r.agreesOnExpiry(now) {
+		r.next.remove(uint64(r.last))
+	}
+}
+
+// encodeNext encodes the next state. A missing key stores its stamp only to keep an earlier one, and only if all members can read
+// it. Otherwise its stamp is the round's ballot, or 0 if the record may be erased.
+func (r *rounds) encodeNext() []byte {
+	s := &r.next
+	keepsStamp := s.stamp < uint64(r.first) && !s.isEmpty() && r.m.view.Agreed >= core.FormatTransactions
+	if !s.value.Exists() && !keepsStamp {
+		s.stamp = 0
+	}
+	encoded := s.encode()
+	s.deriveStamp(r.last)
+	return encoded
 }
 
 // checkNext asserts what holds for the state that a round proposes. found is the version before its writes.
@@ -373,6 +414,14 @@ func (r *rounds) checkNext(found uint64) {
 	reserved := uint64(r.first) <= v.Version && v.Version <= uint64(r.last)
 	invariant.Check(v.Version == found || !v.Exists() || reserved, "a new version is one of the round's ballots")
 	invariant.Check((r.next.began == 0) == (v.TTL == 0), "a value has an age exactly if it has a TTL")
+}
+
+// rank orders the proposals of a round: the end of a hold comes first, and then the writes with the most losses.
+func (p *proposal) rank() uint64 {
+	if p.endsHold() {
+		return math.MaxUint64
+	}
+	return uint64(p.losses())
 }
 
 func (p *proposal) losses() uint32 {
@@ -387,23 +436,41 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	m := r.m
 	m.counters.Rounds++
 	for _, p := range r.running {
-		a := core.Proposed{Code: p.code, Value: *value}
-		switch {
-		case p.Write == nil && value.Exists():
-			a.Code = core.CodeOK
-		case p.Write == nil:
-			a.Code = core.CodeNotFound
-		case p.code != core.CodeConditionFailed:
-			a.Value = core.GuardedValue{Version: p.version}
+		if r.next.hold != nil && p.needsValue() {
+			m.block(now, r.key).waitForHold(now, p, r.next.hold, out)
+			continue
 		}
 		m.noteOutcome(now, p)
-		m.answer(now, p, a, out)
+		m.endReservation(p)
+		m.answer(now, p, r.resultOf(p, value), out)
+	}
+	if r.next.hold == nil {
+		r.unblock()
 	}
 	if !slices.ContainsFunc(r.waiting, m.endsTurn) {
 		r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool { return m.holds(now, p) })
 	}
 	r.running, r.tries = nil, 0
 	r.begin(now, true, out)
+}
+
+// resultOf returns the answer to a running proposal.
+func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
+	a := core.Proposed{Code: p.code, Value: *value}
+	switch reads := p.Write == nil && !p.Step.CleansUp(); {
+	case reads && value.Exists():
+		a.Code = core.CodeOK
+	case reads:
+		a.Code = core.CodeNotFound
+	case p.code != core.CodeConditionFailed:
+		a.Value = core.GuardedValue{Version: p.version, Time: value.Time}
+	case p.Step != nil:
+		a.Value = core.GuardedValue{}
+	}
+	if p.Step != nil {
+		a.Value.Stamp = r.next.stamp
+	}
+	return a
 }
 
 // fail ends all proposals.

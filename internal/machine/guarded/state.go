@@ -28,6 +28,12 @@ type state struct {
 	value   core.GuardedValue
 	began   uint64 // the version with which the TTL of the value has begun; 0: it has none
 	senders []sender
+
+	// The other fields serve transactions; see transaction.go.
+	stamp    uint64 // in an encoded state, 0 stands for the result of deriveStamp
+	hold     *hold  // nil: the key is not held
+	receipts []receipt
+	aborted  time.Duration // for how long the state must be kept because of an abort, like sender.keep
 }
 
 // sender is a process that has written the key lately.
@@ -42,10 +48,13 @@ type sender struct {
 type outcome struct{ serial, version uint64 }
 
 // isEmpty reports whether the state is that of a key that was never written.
-func (s *state) isEmpty() bool { return !s.value.Exists() && len(s.senders) == 0 }
+func (s *state) isEmpty() bool {
+	return !s.value.Exists() && len(s.senders) == 0 && !s.hasTransactions()
+}
 
 // age notes that time has passed since the state was stored.
 func (s *state) age(by time.Duration) {
+	s.aborted = max(0, s.aborted-by)
 	for i := range s.senders {
 		s.senders[i].keep -= by
 	}
@@ -57,7 +66,7 @@ func (s *state) set(w *core.GuardedWrite, version uint64) {
 	before := s.value
 	switch s.value = w.Value; {
 	case !s.value.Exists():
-		s.remove()
+		s.remove(version)
 		return
 	case s.value.TTL != 0:
 		s.began = version
@@ -66,10 +75,13 @@ func (s *state) set(w *core.GuardedWrite, version uint64) {
 	default:
 		s.began = 0
 	}
-	s.value.Version, s.value.Left = version, 0
+	s.value.Version, s.value.Left, s.value.Stamp = version, 0, 0
+	s.value.Time = max(s.value.Time, before.Time)
+	s.stamp = version
 }
 
-func (s *state) remove() { s.value, s.began = core.GuardedValue{}, 0 }
+// remove removes the value, and gives the key a new stamp.
+func (s *state) remove(stamp uint64) { s.value, s.began, s.stamp = core.GuardedValue{}, 0, stamp }
 
 // find returns the entry of a process, or nil.
 func (s *state) find(start uint64) *sender {
@@ -115,15 +127,29 @@ func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Cod
 	if s.size() >= maxOutcomes {
 		return core.CodeOverloaded, 0
 	}
+	if s.hold != nil && m.Step == nil {
+		return codeHeld, 0
+	}
 	done := outcome{serial: m.Serial}
-	if m.Write.Holds(&s.value) {
+	if s.tryWrite(m, next) {
 		done.version = next
-		s.set(m.Write, next)
 	} else if bug.On(bug.GuardedLossUnstored) {
 		return done.result()
 	}
 	from.keep, from.outcomes = keepOutcomes, append(from.outcomes, done)
 	return done.result()
+}
+
+// tryWrite executes a write if its condition holds, and reports whether it does.
+func (s *state) tryWrite(m *core.Propose, version uint64) bool {
+	if m.Step != nil {
+		return s.tryStep(m.Step, &m.Write.Value, version)
+	}
+	holds := m.Write.Holds(&s.value)
+	if holds {
+		s.set(m.Write, version)
+	}
+	return holds
 }
 
 func (o outcome) result() (code core.Code, version uint64) {
@@ -133,21 +159,23 @@ func (o outcome) result() (code core.Code, version uint64) {
 	return core.CodeOK, o.version
 }
 
-// Each state and record begins with formatVersion, except that a state whose value has a TTL begins with formatAges.
+// Each state and record begins with formatVersion, except that a state whose value has a TTL begins with formatAges, and a
+// state that needs core.FormatTransactions with formatTransactions.
 const (
-	formatVersion = 1
-	formatAges    = 2
+	formatVersion      = 1
+	formatAges         = 2
+	formatTransactions = 3
 )
 
-// encode returns the state for messages and records: the format, with formatAges the TTL and the version that began it, the
-// type, version and end of the value, the senders with their outcomes, and the data. Numbers are unsigned varints, and lists
-// follow their length.
+// encode returns the state for messages and records: the format, from formatAges on the TTL and the version that began it, the
+// type, version and end of the value, the senders with their outcomes, with formatTransactions what appendTransactions adds, and
+// the data. Numbers are unsigned varints, and lists follow their length.
 func (s *state) encode() []byte {
 	b := make([]byte, 0, 64*(1+len(s.senders))+len(s.value.Data))
-	if s.began == 0 {
-		b = appendNumbers(b, formatVersion)
-	} else {
-		b = appendNumbers(b, formatAges, uint64(s.value.TTL), s.began)
+	format := s.format()
+	b = appendNumbers(b, format)
+	if format >= formatAges {
+		b = appendNumbers(b, uint64(s.value.TTL), s.began)
 	}
 	b = appendNumbers(b, uint64(s.value.Type), s.value.Version, uint64(s.value.Expires), uint64(len(s.senders)))
 	for _, from := range s.senders {
@@ -156,7 +184,35 @@ func (s *state) encode() []byte {
 			b = appendNumbers(b, o.serial-from.open, o.version)
 		}
 	}
+	if format == formatTransactions {
+		b = s.appendTransactions(b)
+	}
 	return append(b, s.value.Data...)
+}
+
+// format returns the oldest format that can store the state.
+func (s *state) format() uint64 {
+	switch {
+	case s.hasTransactions(), s.value.Time != 0, s.stamp != 0 && s.stamp != s.value.Version:
+		return formatTransactions
+	case s.began != 0:
+		return formatAges
+	}
+	return formatVersion
+}
+
+// NeedsTransactions reports whether only nodes with core.FormatTransactions can read an encoded state.
+func NeedsTransactions(encoded []byte) bool {
+	return len(encoded) > 0 && encoded[0] == formatTransactions
+}
+
+// withoutData returns what lists and comparisons need of an encoded state: its head, and whether it is held.
+func withoutData(encoded []byte) []byte {
+	short := headOf(encoded)
+	if h := holdIn(encoded); h != nil {
+		short.hold = &hold{id: h.id, last: h.last}
+	}
+	return short.encode()
 }
 
 // decodeState decodes a state, which may come from another node. No bytes are the empty state. The data shares the memory
@@ -174,13 +230,16 @@ func decodeState(b []byte) (s state, err error) {
 		}
 		s.senders = append(s.senders, from)
 	}
+	if NeedsTransactions(b) {
+		d.transactions(&s)
+	}
 	if d.Len() > 0 {
 		s.value.Data = d.Rest()
 	}
 	return s, d.malformed()
 }
 
-// headOf returns an encoded state without its data and senders. It is empty if that part is malformed.
+// headOf returns an encoded state without its data, senders and transactions. It is empty if that part is malformed.
 func headOf(b []byte) state {
 	if len(b) == 0 { // the usual case for a new key, which must not allocate an error
 		return state{}
@@ -191,11 +250,11 @@ func headOf(b []byte) state {
 
 // head reads a state up to its senders.
 func (d *decoder) head() (s state) {
-	format := d.Uvarint(formatAges)
-	if format == formatAges {
+	format := d.Uvarint(formatTransactions)
+	if format >= formatAges {
 		s.value.TTL, s.began = time.Duration(d.Uvarint(math.MaxInt64/2)), d.Uvarint(math.MaxInt64)
 	}
-	if format != formatVersion && (s.value.TTL == 0 || s.began == 0) {
+	if format == 0 || format == formatAges && s.began == 0 || (s.value.TTL == 0) != (s.began == 0) {
 		d.Check(errMalformed)
 		return state{}
 	}

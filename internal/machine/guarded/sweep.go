@@ -26,10 +26,16 @@ const (
 
 	// sweepTurn is how much later each further owner takes care of a record, so that usually the first one does.
 	sweepTurn = 2 * time.Minute
+
+	// oldHold is the age from which the sweeper takes a hold for abandoned.
+	oldHold = 10 * time.Second
+
+	// sweepReceipts limits the receipts of one key that a pass ends.
+	sweepReceipts = 64
 )
 
 // sweeper reads all records of the shard, again and again. It removes those that are void. For a key that does not exist or
-// has ended it starts a round, after which the owners erase it.
+// has ended it starts a round, after which the owners erase it. It also ends the holds and receipts that transactions have left.
 type sweeper struct {
 	position
 	m           *Machine
@@ -111,11 +117,16 @@ func (s *sweeper) isVoid(r *record, out *core.Out) bool {
 func (s *sweeper) isDue(now core.Now, r *record) bool {
 	turn := time.Duration(s.rank()) * sweepTurn
 	found, _ := decodeState(r.state)
-	if found.value.Exists() {
+	age := s.m.ageOf(now, r)
+	switch {
+	case len(found.receipts) > 0: // the record of a busy key never gets old
+		return age >= turn
+	case found.hold != nil:
+		return age >= oldHold+turn
+	case found.value.Exists():
 		late := core.MaxClockError + turn
 		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
 	}
-	age := s.m.ageOf(now, r)
 	found.age(age - turn)
 	return found.isEmpty() && age >= turn
 }
@@ -124,6 +135,7 @@ func (s *sweeper) isDue(now core.Now, r *record) bool {
 func (s *sweeper) handle(now core.Now, key core.GuardedKey, out *core.Out) {
 	m := s.m
 	r, _, ok := m.records.record(key, out)
+	found, _ := decodeState(r.state)
 	allAlive := !slices.ContainsFunc(m.view.Guard.Live[0].Owners(s.partition), func(d decision.Disk) bool {
 		_, ok := m.reach(d.Node)
 		return !ok || !m.hasDisk(d)
@@ -133,9 +145,25 @@ func (s *sweeper) handle(now core.Now, key core.GuardedKey, out *core.Out) {
 	case s.isVoid(&r, out):
 		invariant.Require(!m.view.Guard.IsChanging(), "no record is removed while new owners copy")
 		m.records.replace(key, r.state, nil, out)
-	case s.isDue(now, &r) && (allAlive || valueIn(r.state).Exists()):
+	case !s.isDue(now, &r):
+	case found.hold != nil || len(found.receipts) > 0:
+		s.endTransactions(now, key, &found, out)
+	case allAlive || found.value.Exists():
 		s.running++
 		m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: s.swept}, out)
+	}
+}
+
+// endTransactions ends the receipts in a state, or else its hold.
+func (s *sweeper) endTransactions(now core.Now, key core.GuardedKey, found *state, out *core.Out) {
+	done := func(core.Now, *core.Proposed, *core.Out) { s.running-- }
+	for _, r := range found.receipts[:min(len(found.receipts), sweepReceipts)] {
+		s.running++
+		s.m.endReceipt(now, key, r, out, done)
+	}
+	if len(found.receipts) == 0 {
+		s.running++
+		s.m.endHold(now, key, found.hold, out, done)
 	}
 }
 

@@ -33,7 +33,10 @@ type turn struct {
 // holds reports whether a proposal must wait for the turn of another write, and then keeps it.
 func (m *Machine) holds(now core.Now, p *proposal) bool {
 	t := m.turns[string(p.Key.Data())]
-	if t == nil || p.Write == nil || p.losses() > t.losses || now.Mono >= t.until {
+	if t == nil || p.losses() > t.losses || now.Mono >= t.until {
+		return false
+	}
+	if beginsTransaction := p.Step.Is(core.ReadStep) && !m.hasReservation(p); !beginsTransaction && !p.isPlainWrite() {
 		return false
 	}
 	t.held = append(t.held, p)

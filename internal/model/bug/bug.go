@@ -579,6 +579,24 @@ const (
 	StopUnfinished Bug = "stop-unfinished"
 	// StopWithoutLingering: a stopping node does not wait for the forwards that are under way.
 	StopWithoutLingering Bug = "stop-without-lingering"
+	// MissingWithoutStamp: each missing guarded key has the stamp 0.
+	MissingWithoutStamp Bug = "missing-without-stamp"
+	// ReadKeysNotHeld: a transaction checks the guarded keys that it has only read, and does not hold them.
+	ReadKeysNotHeld Bug = "read-keys-not-held"
+	// AbortKeepsStamp: the abort of a transaction leaves the stamp of its last key unchanged.
+	AbortKeepsStamp Bug = "abort-keeps-stamp"
+	// ReceiptDroppedEarly: a receipt is dropped although a hold may not have ended.
+	ReceiptDroppedEarly Bug = "receipt-dropped-early"
+	// HeldValueExpires: a guarded value expires while a transaction holds it.
+	HeldValueExpires Bug = "held-value-expires"
+	// RerunAfterUnknown: a transaction runs again after its commit had an unknown outcome.
+	RerunAfterUnknown Bug = "rerun-after-unknown"
+	// AbortErased: the record of a missing key is erased while an aborted transaction can still send its commit.
+	AbortErased Bug = "abort-erased"
+	// CommitAnyTime: a transaction may begin its commit at any time after its reads.
+	CommitAnyTime Bug = "commit-any-time"
+	// ReceiptUndecided: the sweeper trusts a receipt that only its own node may have accepted.
+	ReceiptUndecided Bug = "receipt-undecided"
 	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.
 	GuardedWrongClock Bug = "guarded-wrong-clock"
 )

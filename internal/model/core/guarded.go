@@ -115,6 +115,10 @@ type GuardedValue struct {
 	Left time.Duration
 	// Version grows with each change of the key, also after it was gone. It is below 2^63, and 0 if the key does not exist.
 	Version uint64
+	// Stamp is only set in the result of a GuardedStep. It changes with the version, but also with each delete, expiry, hold and abort.
+	Stamp uint64
+	// Time is the highest TIME of the scripts that have written the value, in Unix nanoseconds, or 0. A write can only raise it.
+	Time int64
 }
 
 // Exists reports whether there is a value.
@@ -164,12 +168,15 @@ func (w *GuardedWrite) Holds(v *GuardedValue) bool {
 // Guarded has the arguments of a request for guarded keys. The options of the request do not apply.
 //
 // An OpGuardedGet ends with CodeOK or CodeNotFound, and an OpGuardedWrite with CodeOK or CodeConditionFailed. Then
-// Result.Guarded is set. After a successful write it has only the version of this write, also for a delete. After a failed
-// condition it has what the key had then or a moment later.
+// Result.Guarded is set. After a successful write it has only the version of this write, also for a delete, and the Time.
+// After a failed condition it has what the key had then or a moment later.
 type Guarded struct {
 	// Database is that of Request.Key. An OpGuardedList with 0 lists all databases.
 	Database uint8
 	Write    GuardedWrite // of OpGuardedWrite
+	Step     *GuardedStep // nil unless the request is part of a transaction; it replaces the condition of Write
+	// Until is a Mono at which the step ends at the latest, however late it has reached the node; 0: only Request.Deadline counts.
+	Until time.Duration
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After GuardedKey

@@ -19,8 +19,9 @@ func FirstBallot(guard uint64) Ballot { return Ballot(guard << ballotBits) }
 // Guard returns the number of the ballot's guard.
 func (b Ballot) Guard() uint64 { return uint64(b >> ballotBits) }
 
-// MaxGuardedStateBytes limits the encoded state of a guarded key: its value, and the outcomes of recent writes.
-const MaxGuardedStateBytes = MaxGuardedBytes + 1<<20
+// MaxGuardedStateBytes limits the encoded state of a guarded key: its value and that of a hold, the outcomes of recent writes, and
+// receipts.
+const MaxGuardedStateBytes = 2*MaxGuardedBytes + 2<<20
 
 // The messages about guarded keys. Package guarded encodes each State. Guard is the name of the sender's decision.Guard: a
 // receiver with another one refuses the request, as RefusedStale or RefusedBehind. Disk is the Member.Acceptor of the node
@@ -30,7 +31,8 @@ type (
 	// Reply: Proposed.
 	Propose struct {
 		Key   GuardedKey
-		Write *GuardedWrite // nil: a read
+		Write *GuardedWrite // nil: a read, or a step that cleans up
+		Step  *GuardedStep  // nil unless the request is part of a transaction
 		// Serial names a write among those of the sender's process, Envelope.Start. All its writes of this key with a serial
 		// below Open have ended.
 		Serial, Open uint64
@@ -42,7 +44,7 @@ type (
 	Proposed struct {
 		Code  Code
 		Value GuardedValue
-		// Again says that the write was not executed because another one has the turn. The sender should repeat it here.
+		// Again says that the request waits for the turn of a write, or for a transaction. The sender should repeat it here.
 		Again bool
 		// Clock is the Mono of the answering process, and Start its start. Older releases send neither.
 		Start uint64

@@ -15,6 +15,8 @@ type Snapshot struct {
 	Type    Type
 	Fields  []Field // as Read returns them
 	Expires int64   // Unix nanoseconds; 0: never
+	// At is the clock of the owner that has executed a transaction, in Unix nanoseconds, or 0. The encoding and the digest lack it.
+	At int64
 }
 
 // SnapshotOf returns what a key shows at a time.

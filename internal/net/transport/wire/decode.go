@@ -353,6 +353,7 @@ func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
 		if r.Found, err = types.DecodeSnapshot(in.GetFound()); err != nil {
 			return nil, err
 		}
+		r.Found.At = in.GetFoundAt()
 	}
 	return &core.Forwarded{Result: r, Clock: time.Duration(m.Clock)}, nil
 }

@@ -245,7 +245,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 		out.Context = c.clock(r.Context)
 	}
 	if r.Found != nil {
-		out.Found = r.Found.Encode()
+		out.Found, out.FoundAt = r.Found.Encode(), r.Found.At
 	}
 	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
 }

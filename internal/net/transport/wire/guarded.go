@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -17,7 +18,8 @@ import (
 const (
 	guardBytes        = fieldBytes + varintBytes + fixedBytes
 	guardedKeyBytes   = flagBytes + fieldBytes
-	guardedValueBytes = 2*fieldBytes + flagBytes + fixedBytes + 3*varintBytes
+	guardedValueBytes = 2*fieldBytes + flagBytes + 2*fixedBytes + 4*varintBytes
+	guardedStepBytes  = 2*fieldBytes + 2*flagBytes + fixedBytes + 3*varintBytes
 	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
 )
 
@@ -28,6 +30,12 @@ func guardedSize(m core.Message) int {
 		size := guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + fixedBytes
 		if m.Write != nil {
 			size += guardedWriteBytes + len(m.Write.Value.Data)
+		}
+		if m.Step != nil {
+			size += guardedStepBytes + len(m.Step.Last.Bytes())
+			for _, key := range m.Step.Held {
+				size += fieldBytes + key.Len()
+			}
 		}
 		return size
 	case *core.Proposed:
@@ -60,7 +68,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Propose:
 		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
 			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
-			Start: m.Start, BeginBy: uint64(m.BeginBy),
+			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step),
 		}}
 	case *core.Proposed:
 		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
@@ -116,7 +124,23 @@ func encodeGuardedWrite(w *core.GuardedWrite) *dynamov1.ProposedWrite {
 }
 
 func encodeGuardedValue(v *core.GuardedValue) *dynamov1.ProposedValue {
-	return &dynamov1.ProposedValue{Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left)}
+	return &dynamov1.ProposedValue{
+		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
+		Stamp: v.Stamp, Time: v.Time,
+	}
+}
+
+func encodeStep(s *core.GuardedStep) *dynamov1.ProposedStep {
+	if s == nil {
+		return nil
+	}
+	out := &dynamov1.ProposedStep{
+		Kind: uint32(s.Kind), Id: s.ID, Losses: s.Losses, Stamp: s.Stamp, Writes: s.Writes, Last: s.Last.Bytes(), LastStamp: s.LastStamp,
+	}
+	for _, key := range s.Held {
+		out.Held = append(out.Held, key.Bytes())
+	}
+	return out
 }
 
 func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
@@ -160,8 +184,38 @@ func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 func propose(in *dynamov1.Propose) (core.Message, error) {
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
 	write, writeErr := guardedWrite(in.Write)
-	out := &core.Propose{Key: key, Write: write, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy)}
-	return out, cmp.Or(keyErr, writeErr)
+	step, stepErr := guardedStep(in.Step, in.Write != nil)
+	out := &core.Propose{Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy)}
+	return out, cmp.Or(keyErr, writeErr, stepErr)
+}
+
+func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, error) {
+	if in == nil {
+		return nil, nil
+	}
+	kind, err := enum(int32(in.Kind), core.ForgetStep)
+	switch {
+	case err != nil:
+		return nil, err
+	case hasWrite != (kind == core.HoldStep || kind == core.CommitStep):
+		return nil, errors.New("only holds and commits have a write, and they need one")
+	case kind == core.HoldStep && len(in.Last) == 0:
+		return nil, errors.New("a hold names no last key")
+	case len(in.Held) >= core.MaxTransactionKeys:
+		return nil, fmt.Errorf("a commit has %d held keys; the limit is %d", len(in.Held), core.MaxTransactionKeys-1)
+	}
+	out := &core.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, LastStamp: in.LastStamp}
+	for _, name := range in.Held {
+		key, err := core.ParseKey(name)
+		if err != nil {
+			return nil, err
+		}
+		out.Held = append(out.Held, key)
+	}
+	if len(in.Last) > 0 {
+		out.Last, err = core.ParseKey(in.Last)
+	}
+	return out, cmp.Or(err, checkBallots(in.Stamp, in.LastStamp))
 }
 
 func guardedWrite(in *dynamov1.ProposedWrite) (*core.GuardedWrite, error) {
@@ -186,9 +240,9 @@ func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
 	typ, err := enum(int32(in.GetType()), types.MaxType)
 	out := core.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
-		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()),
+		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()),
 	}
-	return out, cmp.Or(err, checkBallots(out.Version))
+	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp))
 }
 
 func proposed(in *dynamov1.Proposed) (core.Message, error) {

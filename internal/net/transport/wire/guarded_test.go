@@ -91,9 +91,15 @@ func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
 // guardedSamples is samples for the messages about guarded keys.
 func guardedSamples() []core.Message {
 	guard, key, state := ring.Name{Number: 3, Digest: 4}, core.NewGuardedKey(2, core.NewKey("key")), []byte("state")
-	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8}
+	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
+	step := &core.GuardedStep{
+		Kind: core.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: core.NewKey("last"), LastStamp: 4, Held: []core.Key{core.NewKey("held")},
+	}
 	return []core.Message{
-		&core.Propose{Key: key, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3}, Serial: 8, Open: 7, Start: 9, BeginBy: 10},
+		&core.Propose{
+			Key: key, Step: step, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
+			Serial: 8, Open: 7, Start: 9, BeginBy: 10,
+		},
 		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4},
@@ -121,6 +127,9 @@ func breakGuarded() map[string]breaks {
 		"the database of a scan is 16":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 16 }),
 		"a list is limited to 0 keys":       breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
 		"the key of a scan: the key has 0":  breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
+		"a hold names no last key":          breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
+		"only holds and commits":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
+		"a commit has 128 held keys":        breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 128) }),
 		"a restored version is":             breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
 		"a guarded value has 1048577 bytes": breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
 		"the end of a guarded value is -1":  breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),

@@ -56,7 +56,7 @@ const (
 	envelopeBytes = fieldBytes + 2*fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes
 	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
-	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes
+	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes + fixedBytes
 	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + 2*flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
 
 	// clockEntryBytes is the bound for an entry of a clock or a single dot, whose actor has

@@ -21,6 +21,9 @@ const (
 	followRepairs       = 11
 	envelopeFollowed    = 62
 	followedMarks       = 12
+	envelopePropose     = 47
+	proposeStep         = 8
+	stepHeld            = 8
 	envelopeScanned     = 55
 	scannedStates       = 2
 	envelopeConfirm     = 35
@@ -68,6 +71,8 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return cmp.Or(s.count(v, listedItems, listedItems), s.count(v, followedMarks, followedMarks))
 		case envelopeListed:
 			return s.count(v, listedItems, listedItems)
+		case envelopePropose:
+			return s.propose(v)
 		case envelopeScanned:
 			return s.count(v, scannedStates, scannedStates)
 		case envelopeConfirm:
@@ -86,6 +91,15 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			}
 		}
 		return nil
+	})
+}
+
+func (s *scan) propose(b []byte) error {
+	return fields(b, func(num protowire.Number, v []byte) error {
+		if num != proposeStep {
+			return nil
+		}
+		return s.count(v, stepHeld, stepHeld)
 	})
 }
 

@@ -1,0 +1,162 @@
+package guarded
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	// transactionPatience is for how long requests wait for one hold or reservation, beside the round trips between datacentres.
+	transactionPatience = 500 * time.Millisecond
+
+	// rememberBlocked is for how long a proposer remembers a hold after the latest request that has met it.
+	rememberBlocked = 5 * time.Second
+)
+
+// blockedKey has the proposals that wait for a transaction, which holds their key or has reserved it.
+//
+// A reservation keeps a transaction from losing for ever. A turn could not, because the transaction must win at all its keys at
+// once. Plain writes and the reads of other transactions wait for a reservation. Holds and commits do not, so a transaction never
+// waits while it holds a key. Only the proposer knows a reservation, and safety does not depend on it.
+type blockedKey struct {
+	ticket
+	m       *Machine
+	key     core.GuardedKey
+	waiting []*proposal
+
+	holder    uint64        // the attempt whose hold a round has found last
+	heldSince time.Duration // Mono, when a round first found it
+	deciding  bool          // this node is ending a hold
+
+	reservedBy    *core.GuardedStep // nil: there is no reservation
+	reservedUntil time.Duration     // Mono
+}
+
+// block returns the blockedKey of a key, and creates it if necessary.
+func (m *Machine) block(now core.Now, key core.GuardedKey) *blockedKey {
+	b := m.blocked[string(key.Data())]
+	if b == nil {
+		b = &blockedKey{m: m, key: key}
+		m.blocked[string(key.Data())] = b
+		m.start(&b.ticket, b)
+		m.wakeAt(&b.ticket, now.Mono+rememberBlocked)
+	}
+	return b
+}
+
+func (b *blockedKey) add(now core.Now, p *proposal) {
+	b.waiting = append(b.waiting, p)
+	b.m.wakeAt(&b.ticket, min(b.due, max(now.Mono, p.arrived+maxHold)))
+}
+
+// patience returns for how long requests wait for one hold or reservation.
+func (b *blockedKey) patience() time.Duration {
+	return transactionPatience + tripsPerRequest*b.m.longestTrip(b.m.partitionOf(b.key))
+}
+
+// needsValue reports whether a proposal that a round has handled cannot be answered while the key is held.
+func (p *proposal) needsValue() bool {
+	return p.onlyReads() || p.Step == nil && (p.code == codeHeld || p.code == core.CodeConditionFailed)
+}
+
+// waitForHold lets a proposal wait. If the hold has lasted too long, this node has its transaction decided.
+func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, out *core.Out) {
+	b.add(now, p)
+	if b.holder != h.id {
+		b.holder, b.heldSince = h.id, now.Mono
+	}
+	if b.deciding || now.Mono < b.heldSince+b.patience() {
+		return
+	}
+	b.deciding = true
+	b.m.endHold(now, b.key, h, out, func(now core.Now, a *core.Proposed, out *core.Out) {
+		b.deciding = false
+		if a.Code == core.CodeNoMajority {
+			b.answerAll(now, core.Proposed{Code: a.Code}, out)
+		}
+	})
+}
+
+// waitsForReservation reports whether a proposal must wait for a reservation, and then keeps it. Otherwise the read of a
+// transaction that has lost reserves the key.
+func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
+	mayWait := p.Step.Is(core.ReadStep) || p.isPlainWrite() && !p.admitted
+	if !mayWait {
+		return false
+	}
+	if b := m.blocked[string(p.Key.Data())]; b != nil && b.isReserved(now) && !b.admits(p.Step) {
+		b.add(now, p)
+		return true
+	}
+	p.admitted = true
+	if p.Step != nil && p.Step.Losses > 0 {
+		b := m.block(now, p.Key)
+		b.reservedBy, b.reservedUntil = p.Step, now.Mono+b.patience()
+	}
+	return false
+}
+
+func (b *blockedKey) isReserved(now core.Now) bool {
+	return b.reservedBy != nil && now.Mono < b.reservedUntil
+}
+
+// admits reports whether a step, which may be nil, belongs to the attempt with the reservation, or goes before it.
+func (b *blockedKey) admits(s *core.GuardedStep) bool {
+	return s != nil && (s.ID == b.reservedBy.ID || comparePriority(s, b.reservedBy) > 0)
+}
+
+// comparePriority orders the reads of attempts in the same way at all keys, so that no two wait for each other. nil is the highest.
+func comparePriority(a, b *core.GuardedStep) int {
+	plain := &core.GuardedStep{Losses: math.MaxUint32}
+	a, b = cmp.Or(a, plain), cmp.Or(b, plain)
+	return cmp.Or(cmp.Compare(a.Losses, b.Losses), cmp.Compare(a.ID, b.ID))
+}
+
+// hasReservation reports whether a proposal belongs to the attempt that has reserved its key.
+func (m *Machine) hasReservation(p *proposal) bool {
+	if p.Step == nil {
+		return false
+	}
+	b := m.blocked[string(p.Key.Data())]
+	return b != nil && b.reservedBy != nil && b.reservedBy.ID == p.Step.ID
+}
+
+// endReservation ends a reservation when its attempt has held the key, has committed, or has checked its read.
+func (m *Machine) endReservation(p *proposal) {
+	if m.hasReservation(p) && p.Step.Losses == 0 && p.code != core.CodeConditionFailed {
+		m.blocked[string(p.Key.Data())].reservedBy = nil
+	}
+}
+
+// unblock adds the proposals that wait for a transaction to the next round. Plain requests come before the next reservation.
+func (r *rounds) unblock() {
+	if b := r.m.blocked[string(r.key.Data())]; b != nil && len(b.waiting) > 0 {
+		slices.SortStableFunc(b.waiting, func(p, q *proposal) int { return comparePriority(q.Step, p.Step) })
+		r.waiting, b.waiting = append(b.waiting, r.waiting...), nil
+	}
+}
+
+func (b *blockedKey) answerAll(now core.Now, a core.Proposed, out *core.Out) {
+	for _, p := range b.waiting {
+		b.m.answer(now, p, a, out)
+	}
+	b.waiting = nil
+}
+
+// wake has the senders of the waiting proposals repeat them, because another proposer may have ended the hold.
+func (b *blockedKey) wake(now core.Now, out *core.Out) {
+	if len(b.waiting) == 0 && !b.deciding && !b.isReserved(now) {
+		b.m.end(&b.ticket)
+		delete(b.m.blocked, string(b.key.Data()))
+		return
+	}
+	b.answerAll(now, core.Proposed{Code: core.CodeOverloaded, Again: true}, out)
+	b.m.wakeAt(&b.ticket, now.Mono+rememberBlocked)
+}
+
+func (*blockedKey) deliver(core.Now, *core.Envelope, *core.Out)    {}
+func (*blockedKey) sendFailed(core.Now, *core.Envelope, *core.Out) {}

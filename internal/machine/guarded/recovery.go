@@ -1,0 +1,129 @@
+package guarded
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// noStamp is a stamp that no key has. A DecideStep with it aborts nothing.
+const noStamp = math.MaxInt64
+
+// onAnswer gets the answer to an ownRequest, in a later step of the machine.
+type onAnswer func(core.Now, *core.Proposed, *core.Out)
+
+// endHold asks the last key of a transaction to decide it, and ends one of its holds accordingly.
+func (m *Machine) endHold(now core.Now, key core.GuardedKey, h *hold, out *core.Out, done onAnswer) {
+	decide := &core.GuardedStep{Kind: core.DecideStep, ID: h.id, Stamp: h.lastStamp}
+	m.request(now, core.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
+		switch a.Code {
+		case core.CodeOK:
+			m.request(now, key, &core.GuardedStep{Kind: core.InstallStep, ID: h.id}, out, done)
+		case core.CodeConditionFailed:
+			m.request(now, key, &core.GuardedStep{Kind: core.ReleaseStep, ID: h.id}, out, done)
+		default:
+			done(now, a, out)
+		}
+	})
+}
+
+// endReceipt ends the holds that a receipt in this node's record names, and drops it. It first asks all owners for the receipt,
+// because this node may be the only one that has accepted the commit.
+func (m *Machine) endReceipt(now core.Now, key core.GuardedKey, r receipt, out *core.Out, done onAnswer) {
+	var next onAnswer
+	next = func(now core.Now, a *core.Proposed, out *core.Out) {
+		switch {
+		case a.Code != core.CodeOK && !bug.On(bug.ReceiptUndecided):
+			done(now, a, out)
+		case len(r.held) == 0:
+			m.request(now, key, &core.GuardedStep{Kind: core.ForgetStep, ID: r.id}, out, done)
+		default:
+			held := core.NewGuardedKey(key.Database(), r.held[0])
+			r.held = r.held[1:]
+			m.request(now, held, &core.GuardedStep{Kind: core.InstallStep, ID: r.id}, out, next)
+		}
+	}
+	m.request(now, key, &core.GuardedStep{Kind: core.DecideStep, ID: r.id, Stamp: noStamp}, out, next)
+}
+
+// ownRequest is a read, or a step that cleans up, which the machine sends without a client. The key may belong to another shard, so
+// even this node is asked with a message.
+type ownRequest struct {
+	ticket
+	m         *Machine
+	message   *core.Propose
+	partition ring.Partition
+	nodes     []id.Node     // the first one was asked last, and the others follow if it fails
+	deadline  time.Duration // Mono
+	done      onAnswer
+}
+
+// request starts an ownRequest. It is a read if step is nil.
+func (m *Machine) request(now core.Now, key core.GuardedKey, step *core.GuardedStep, out *core.Out, done onAnswer) {
+	r := &ownRequest{
+		m: m, message: &core.Propose{Key: key, Step: step}, partition: m.partitionOf(key), deadline: now.Mono + peercall.AnswerTime, done: done,
+	}
+	for _, n := range m.ownersOf(r.partition) {
+		if m.isLive(now, n) {
+			r.nodes = append(r.nodes, n)
+		}
+	}
+	if !slices.Contains(r.nodes, m.config.Self) {
+		r.nodes = append(r.nodes, m.config.Self)
+	}
+	m.start(&r.ticket, r)
+	r.send(now, out)
+}
+
+func (r *ownRequest) send(now core.Now, out *core.Out) {
+	m, due := r.m, r.deadline
+	if len(r.nodes) > 1 {
+		due = min(due, now.Mono+m.config.PeerTimeout+tripsPerRequest*m.longestTrip(r.partition))
+	}
+	m.send(r.id, r.nodes[0], r.partition, r.deadline, r.message, out)
+	m.wakeAt(&r.ticket, due)
+}
+
+// askNext asks the next node. If there is none, the request ends with a code.
+func (r *ownRequest) askNext(now core.Now, code core.Code, out *core.Out) {
+	r.nodes = r.nodes[1:]
+	if len(r.nodes) == 0 || now.Mono >= r.deadline {
+		r.end(now, &core.Proposed{Code: code}, out)
+	} else {
+		r.send(now, out)
+	}
+}
+
+func (r *ownRequest) deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	a, ok := e.Msg.(*core.Proposed)
+	switch {
+	case ok && isResult(a.Code):
+		r.end(now, a, out)
+	case e.From != r.nodes[0]:
+	case !ok:
+		r.askNext(now, core.CodeNotReady, out)
+	case a.Again && now.Mono < r.deadline:
+		r.send(now, out)
+	default:
+		r.askNext(now, a.Code, out)
+	}
+}
+
+func (r *ownRequest) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	if e.To == r.nodes[0] {
+		r.askNext(now, core.CodeNotReady, out)
+	}
+}
+
+func (r *ownRequest) wake(now core.Now, out *core.Out) { r.askNext(now, core.CodeTimeout, out) }
+
+func (r *ownRequest) end(now core.Now, a *core.Proposed, out *core.Out) {
+	r.m.end(&r.ticket)
+	r.done(now, a, out)
+}

@@ -1,0 +1,198 @@
+package guarded
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	// maxReceiptBytes limits the receipts in a state, so that it fits into core.MaxGuardedStateBytes.
+	maxReceiptBytes = 512 << 10
+
+	// receiptOverhead is more than a receipt, or one of its keys, needs beside the bytes of the keys.
+	receiptOverhead = 16
+
+	// codeHeld is the code of a write that a round has not executed, because the key is held. It never leaves the proposer.
+	codeHeld = core.CodeNotReady
+)
+
+// hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
+type hold struct {
+	id        uint64
+	last      core.Key
+	lastStamp uint64
+	value     *core.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
+}
+
+// receipt proves that a transaction has committed. It stays in the state of the last key until all holds have ended.
+type receipt struct {
+	id   uint64
+	held []core.Key
+}
+
+func (s *state) hasTransactions() bool { return s.hold != nil || len(s.receipts) > 0 || s.aborted > 0 }
+
+// deriveStamp gives a stamp to a state that was accepted with a ballot, and stores none. So plain writes keep their format, and
+// change the stamp even if their proposer has not heard yet that the members have agreed on transactions.
+func (s *state) deriveStamp(accepted core.Ballot) {
+	switch {
+	case !s.value.Exists() && bug.On(bug.MissingWithoutStamp):
+		s.stamp = 0
+	case s.stamp != 0:
+	case s.value.Exists():
+		s.stamp = s.value.Version
+	case !s.isEmpty():
+		s.stamp = uint64(accepted)
+	}
+}
+
+// tryStep executes a hold or a commit if the key is as the transaction has read it, and reports whether it did.
+func (s *state) tryStep(step *core.GuardedStep, value *core.GuardedValue, version uint64) bool {
+	if !step.Writes {
+		value = nil
+	}
+	switch {
+	case s.hold != nil || s.stamp != step.Stamp:
+		return false
+	case step.Kind == core.HoldStep:
+		s.hold = &hold{id: step.ID, last: step.Last, lastStamp: step.LastStamp, value: value}
+	case len(step.Held) > 0 && !s.addReceipt(receipt{step.ID, step.Held}):
+		return false
+	default:
+		s.install(value, version)
+	}
+	s.stamp = version
+	return true
+}
+
+// addReceipt adds a receipt if it fits, and reports whether it does.
+func (s *state) addReceipt(r receipt) bool {
+	size := r.size()
+	for _, other := range s.receipts {
+		size += other.size()
+	}
+	if size > maxReceiptBytes {
+		return false
+	}
+	s.receipts = append(s.receipts, r)
+	return true
+}
+
+func (r receipt) size() int {
+	size := receiptOverhead
+	for _, key := range r.held {
+		size += receiptOverhead + key.Len()
+	}
+	return size
+}
+
+// install writes the value of a transaction, unless it is nil. A value whose expiry is unchanged keeps its age.
+func (s *state) install(value *core.GuardedValue, version uint64) {
+	if value != nil {
+		s.set(&core.GuardedWrite{If: core.IfVersion, Value: *value}, version)
+	}
+}
+
+// cleanUp executes a step that ends an attempt. next is an unused ballot, for a version or a stamp.
+func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
+	isReceipt := func(r receipt) bool { return r.id == step.ID }
+	switch {
+	case step.Kind == core.DecideStep && !slices.ContainsFunc(s.receipts, isReceipt):
+		s.abort(step.Stamp, next)
+		return core.CodeConditionFailed
+	case step.Kind == core.ForgetStep:
+		s.receipts = slices.DeleteFunc(s.receipts, isReceipt)
+	case s.hold == nil || s.hold.id != step.ID:
+	case step.Kind == core.InstallStep:
+		s.install(s.hold.value, next)
+		s.hold = nil
+	case step.Kind == core.ReleaseStep:
+		s.hold = nil
+	}
+	return core.CodeOK
+}
+
+// abort makes sure that a commit which expects a stamp fails. Only the stamp 0 can return, when the record is erased.
+func (s *state) abort(expected, next uint64) {
+	if s.stamp != expected || bug.On(bug.AbortKeepsStamp) {
+		return
+	}
+	s.stamp = next
+	if expected == 0 && !bug.On(bug.AbortErased) {
+		s.aborted = keepOutcomes
+	}
+}
+
+// needsWallClock reports whether the value expires at a point in time, or will after its hold.
+func (s *state) needsWallClock() bool {
+	getsExpiry := s.hold != nil && s.hold.value != nil && s.hold.value.Expires != s.value.Expires
+	return needsWallClock(&s.value) || getsExpiry && needsWallClock(s.hold.value)
+}
+
+// holdIn returns the hold in an encoded state that was checked before, or nil.
+func holdIn(encoded []byte) *hold {
+	if !NeedsTransactions(encoded) {
+		return nil
+	}
+	s, _ := decodeState(encoded)
+	return s.hold
+}
+
+// appendTransactions appends the stamp, the time of scripts, the time for which an abort is kept, the receipts and the hold. A part
+// that may be missing follows a 1, or is replaced by a 0.
+func (s *state) appendTransactions(b []byte) []byte {
+	b = appendNumbers(b, s.stamp, uint64(s.value.Time), uint64(s.aborted), uint64(len(s.receipts)))
+	for _, r := range s.receipts {
+		b = appendNumbers(b, r.id, uint64(len(r.held)))
+		for _, key := range r.held {
+			b = appendBytes(b, key.Bytes())
+		}
+	}
+	if s.hold == nil {
+		return appendNumbers(b, 0)
+	}
+	b = appendBytes(appendNumbers(b, 1, s.hold.id, s.hold.lastStamp), s.hold.last.Bytes())
+	v := s.hold.value
+	if v == nil {
+		return appendNumbers(b, 0)
+	}
+	return appendBytes(appendNumbers(b, 1, uint64(v.Type), uint64(v.Expires), uint64(v.TTL), uint64(v.Time)), v.Data)
+}
+
+func appendBytes(b, data []byte) []byte { return append(appendNumbers(b, uint64(len(data))), data...) }
+
+// transactions reads what appendTransactions has written.
+func (d *decoder) transactions(s *state) {
+	s.stamp = d.Uvarint(math.MaxInt64)
+	s.value.Time = int64(d.Uvarint(math.MaxInt64))
+	s.aborted = time.Duration(d.Uvarint(uint64(keepOutcomes)))
+	for n := d.Uvarint(maxReceiptBytes / receiptOverhead); n > 0 && d.Err() == nil; n-- {
+		r := receipt{id: d.Uvarint(math.MaxUint64)}
+		for n := d.Uvarint(core.MaxTransactionKeys); n > 0 && d.Err() == nil; n-- {
+			r.held = append(r.held, d.key())
+		}
+		s.receipts = append(s.receipts, r)
+	}
+	if d.Uvarint(1) == 0 {
+		return
+	}
+	s.hold = &hold{id: d.Uvarint(math.MaxUint64), lastStamp: d.Uvarint(math.MaxInt64), last: d.key()}
+	if d.Uvarint(1) == 1 {
+		s.hold.value = &core.GuardedValue{
+			Type: types.Type(d.Uvarint(uint64(types.MaxType))), Expires: int64(d.Uvarint(math.MaxInt64)),
+			TTL: time.Duration(d.Uvarint(math.MaxInt64 / 2)), Time: int64(d.Uvarint(math.MaxInt64)), Data: d.Bytes(core.MaxGuardedBytes),
+		}
+	}
+}
+
+func (d *decoder) key() core.Key {
+	key, err := core.ParseKey(d.Bytes(id.MaxKeyBytes))
+	d.Check(err)
+	return key
+}

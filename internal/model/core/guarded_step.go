@@ -1,0 +1,46 @@
+package core
+
+// MaxTransactionKeys limits the guarded keys of a transaction.
+const MaxTransactionKeys = 128
+
+// GuardedStep is what a transaction across guarded keys does with one of them. It is immutable, and needs FormatTransactions.
+// The README of package guarded has the protocol.
+type GuardedStep struct {
+	Kind StepKind
+	ID   uint64 // a random name of one attempt of the transaction
+
+	// Losses is how often the transaction has started again. A ReadStep with losses reserves the key for the attempt.
+	Losses uint32
+	// Stamp is the GuardedValue.Stamp that the attempt has read. It is the condition of HoldStep and CommitStep, and DecideStep
+	// makes sure that the key no longer has it.
+	Stamp uint64
+	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
+	Writes bool
+
+	// The other keys are in the same database.
+	Last      Key    // of HoldStep: the key whose write is the commit
+	LastStamp uint64 // of HoldStep: the condition of that write
+	Held      []Key  // of CommitStep
+}
+
+// StepKind says what a GuardedStep does. Its numbers are sent between nodes.
+type StepKind uint8
+
+// The kinds of steps. ReadStep is an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed, their result has
+// only the stamp.
+const (
+	ReadStep    StepKind = iota // reads the key with its stamp
+	HoldStep                    // keeps all other requests from the key
+	CommitStep                  // writes the last key, with a receipt for the held ones
+	DecideStep                  // succeeds if the last key has the receipt; otherwise the commit can no longer succeed
+	InstallStep                 // ends the hold of a committed attempt, and writes its value
+	ReleaseStep                 // ends the hold of an attempt that will never commit
+	ForgetStep                  // drops the receipt
+)
+
+// Is reports whether s, which may be nil, has a kind.
+func (s *GuardedStep) Is(kind StepKind) bool { return s != nil && s.Kind == kind }
+
+// CleansUp reports whether s, which may be nil, only ends an attempt. Such a step may be executed any number of times, so its
+// Propose has neither a write nor a serial.
+func (s *GuardedStep) CleansUp() bool { return s != nil && s.Kind >= DecideStep }
