@@ -33,6 +33,7 @@ type call struct {
 	key      core.Key // the first one
 	writes   bool
 
+	atomic    bool // it writes all its keys or none
 	pipelined bool // other commands have arrived together with this one
 
 	// session.mu guards these fields.
@@ -270,7 +271,7 @@ func (c *call) failRequest(op core.Op, r *core.Result) { c.failWith(op, r.Code, 
 
 // failWith is failRequest with a given error line.
 func (c *call) failWith(op core.Op, code core.Code, line string) {
-	if c.keys > 1 && op.IsWrite() {
+	if c.keys > 1 && op.IsWrite() && !c.atomic {
 		line += "; the other keys of the command may have been written"
 	}
 	c.fail(line)

@@ -76,6 +76,9 @@ func (t *session) check(c *call, args [][]byte) string {
 		}
 	}
 	for arg := range cmd.keysIn(args) {
+		if len(arg) == 0 && cmd.flags&countsKeys != 0 {
+			continue // a placeholder, which the script cannot use
+		}
 		key, err := rules.KeyOf(arg)
 		if err == nil && t.access != nil {
 			err = t.mayUse(cmd, key)

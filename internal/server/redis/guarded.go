@@ -20,6 +20,9 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	about := map[string]string{ // of the commands that differ from database 0
 		"set":           "replaces a value; with NX, XX, EX, PX, EXAT, PXAT, KEEPTTL and GET",
 		"setnx":         "SET with NX",
+		"msetnx":        "sets several values if none of the keys exists",
+		"rename":        "moves a value to another key in one step",
+		"renamenx":      "RENAME unless the new key exists",
 		"append":        "adds to the end of a value",
 		"setrange":      "replaces a part of a value",
 		"incrbyfloat":   "adds a fraction to a number",
@@ -35,7 +38,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 			cmd.about = text
 		}
 		if spec.Step > 0 {
-			cmd.last, cmd.step = -1, spec.Step
+			cmd.last, cmd.step = max(-1, spec.Arity-1), spec.Step
 		}
 		if spec.Access&onekey.Reads != 0 {
 			cmd.flags |= reads
@@ -67,7 +70,7 @@ func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
 func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
-		if c.keys > 1 && c.session.transaction == nil {
+		if c.keys > 1 && c.session.transaction == nil && !spec.IsAtomic() {
 			c.runForEachKey(spec, args)
 			return
 		}
@@ -112,7 +115,12 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
+	c.atomic = true
 	switch keep := func(r onekey.Reply) { reply = r }; {
+	case len(cmd.Others) >= core.MaxTransactionKeys:
+		c.fail(onekey.TooManyKeys())
+	case len(cmd.Others) > 0 && c.database == 0:
+		c.startWithOthers(cmd, size, keep)
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -179,9 +187,11 @@ func (t *session) runJobs() {
 func (c *call) reserving(op core.Op, apply onekey.Apply) onekey.Apply {
 	reserved, failed := int64(0), false
 	return func(before core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+		others := slices.Clone(env.Values)
 		v, reply := apply(before, env)
 		more := max(0, int64(reply.Size())-reserved)
 		if failed = failed || !c.reserve(op, more); failed {
+			copy(env.Values, others)
 			return before, onekey.Reply{}
 		}
 		reserved += more

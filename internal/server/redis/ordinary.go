@@ -17,7 +17,7 @@ import (
 func newOrdinaryTable(specs onekey.Table, conditions bool) map[string]*command {
 	table := newTable()
 	for name, spec := range specs {
-		if cmd := table[name]; cmd.flags&refused == 0 {
+		if cmd := table[name]; cmd.flags&refused == 0 && !spec.IsAtomic() {
 			cmd.flags |= queues
 			cmd.run = directlyOrAsJob(spec, cmd.run, conditions)
 		}
@@ -56,6 +56,22 @@ func hasCondition(options [][]byte) bool {
 		}
 	}
 	return false
+}
+
+// startWithOthers is startOrdinary for a script with several keys. It first reads all keys but the first one.
+func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+	others := make([]core.GuardedValue, len(cmd.Others))
+	for i, key := range cmd.Others {
+		if r := c.next(key); r != nil {
+			r.read(func(r *request) {
+				others[i] = onekey.ValueOf(types.SnapshotOf(r.result.Set, now()))
+				r.keep()
+			})
+		}
+	}
+	if c.await(0) {
+		c.startOrdinary(cmd.WithOthers(others), size, then)
+	}
 }
 
 // startOrdinary is startJob for database 0.

@@ -1,10 +1,6 @@
 package redis
 
-import (
-	"strings"
-
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-)
+import "strings"
 
 // The reasons why some commands do not exist, and what to use in place of them.
 const (
@@ -14,7 +10,7 @@ const (
 	noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; " + useGuarded + orLocal
 	noConsensus  = "two nodes could execute it at the same time, so it would be no lock"
 	noChange     = "it reads and writes in two steps, and would lose concurrent writes; read the value, and write the whole new one"
-	noScripts    = "database 0 runs no scripts, because two nodes could run them at the same time; for scripts with one key, " + useGuarded + orLocal
+	noScripts    = "database 0 runs no scripts, because two nodes could run them at the same time; " + useGuarded + orLocal
 	notYet       = "this type of value is not supported; keep the data in strings"
 )
 
@@ -24,8 +20,8 @@ func refusedCommands() []command {
 	for _, group := range []struct{ why, names string }{
 		{noWatch, "watch unwatch"},
 		{noConsensus + "; " + useGuarded, "setnx hsetnx"},
-		{noConsensus + "; for a single key, send SETNX, and " + useGuarded, "msetnx"},
-		{noConsensus + "; use RENAME, or a lock service", "renamenx"},
+		{noConsensus + "; " + useGuarded, "msetnx"},
+		{noConsensus + "; " + useGuarded, "renamenx"},
 		{"the keys of database 0 have no versions; " + useGuarded, "guard.version"},
 		{noChange, "append setrange"},
 		{"two keys cannot change together; write the new key, and then delete the old one", "copy smove lmove rpoplpush blmove brpoplpush"},
@@ -55,7 +51,7 @@ func refusedCommands() []command {
 
 // refusedWithGuardedKeys has the commands that the databases with guarded keys refuse for a reason of their own.
 func refusedWithGuardedKeys() []command {
-	return refuseAll(onekey.TwoKeys, "rename renamenx msetnx copy smove sinter sintercard sinterstore sunion sunionstore sdiff sdiffstore")
+	return refuseAll("send a script that reads and writes these keys", "copy smove sinter sintercard sinterstore sunion sunionstore sdiff sdiffstore")
 }
 
 func refuseAll(why, names string) (all []command) {

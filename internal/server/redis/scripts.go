@@ -3,6 +3,7 @@ package redis
 import (
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -12,7 +13,7 @@ import (
 func scriptCommands() []command {
 	const reading = reads | queues | countsKeys
 	return []command{
-		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a script of Lua with one key or none"},
+		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a script of Lua on the keys that it declares"},
 		{"eval_ro", -3, reading, 0, 0, 0, eval(loadScript), "EVAL for a script that only reads"},
 		{"evalsha", -3, reading | writes, 0, 0, 0, eval(findScript), "EVAL for a script that this node knows"},
 		{"evalsha_ro", -3, reading, 0, 0, 0, eval(findScript), "EVALSHA for a script that only reads"},
@@ -55,8 +56,8 @@ func findScript(t *session, sha []byte) (*script.Script, string) {
 func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
 		keys, line := countKeys(args)
-		if keys > 1 {
-			line = "ERR a script can have only one key: " + onekey.TwoKeys
+		if keys > core.MaxTransactionKeys {
+			line = onekey.TooManyKeys()
 		}
 		if line != "" {
 			c.refuse(line)
@@ -67,12 +68,8 @@ func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]
 			c.refuse(line)
 			return
 		}
-		var key []byte
 		rest := cloneAll(args[3:])
-		if keys == 1 {
-			key, rest = rest[0], rest[1:]
-		}
-		c.submit(s.Command(key, rest, c.command.flags&writes == 0), sizeOf(args))
+		c.submit(s.Command(rest[:keys], rest[keys:], c.command.flags&writes == 0), sizeOf(args))
 	}
 }
 

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,12 +12,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-const errSecondKey = "ERR a transaction can have only one key: " + onekey.TwoKeys +
-	", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
+const (
+	errSecondKey = "ERR a transaction can have only one key: database 0 cannot change two keys in one step; " + useGuarded +
+		", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
+	errSecondDatabase = "ERR the keys of a transaction and of its WATCH must be in one database"
+)
 
 func transactionCommands() []command {
 	return []command{
-		{"multi", 1, 0, 0, 0, 0, multi, "begins a transaction, whose commands must have the same key"},
+		{"multi", 1, 0, 0, 0, 0, multi, "begins a transaction; in database 0 its commands must have the same key"},
 		{"exec", 1, 0, 0, 0, 0, exec, "executes a transaction in one step"},
 		{"discard", 1, 0, 0, 0, 0, discard, "ends a transaction without executing it"},
 	}
@@ -24,38 +28,50 @@ func transactionCommands() []command {
 
 func watchCommands() []command {
 	return []command{
-		{"watch", -2, reads, 1, -1, 1, watchKey, "makes the next transaction fail if its key changes"},
+		{"watch", -2, reads, 1, -1, 1, watchKeys, "makes the next transaction fail if one of the keys changes"},
 		{"unwatch", 1, queues, 0, 0, 0, unwatch, "ends WATCH"},
 	}
 }
 
 // transaction has the commands that wait for EXEC.
 type transaction struct {
-	key      []byte // of the commands and of WATCH; nil: none has one so far
-	database uint8  // of the key
-	selected uint8  // the database of the next command, and of the connection after EXEC
+	keys     [][]byte // of the commands and of WATCH, each once
+	database uint8    // of the keys
+	selected uint8    // the database of the next command, and of the connection after EXEC
 	commands []onekey.Command
-	uses     map[*command]bool // the commands with the key, whose rights EXEC checks again
-	scripts  int               // among the commands
-	size     int64             // their memory, in bytes
-	held     int64             // the part of size that is reserved from Server.arriving
-	aborted  bool              // a command was refused
+	uses     map[use]bool // EXEC checks the rights for them again
+	scripts  int          // among the commands
+	size     int64        // their memory, in bytes
+	held     int64        // the part of size that is reserved from Server.arriving
+	aborted  bool         // a command was refused
+}
+
+// use is a command with one of its keys.
+type use struct {
+	command *command
+	key     string
 }
 
 // watch is what WATCH has read.
 type watch struct {
 	database uint8
-	key      []byte
-	value    core.GuardedValue // without its data
+	values   onekey.Values // without their data
+}
+
+func (w *watch) keys() (keys [][]byte) {
+	for i := range w.values {
+		keys = append(keys, w.values[i].Key)
+	}
+	return keys
 }
 
 // checkInTransaction returns the error line for a command that is not allowed after MULTI, or nothing.
 func (t *session) checkInTransaction(c *call) string {
 	switch name := c.command.name; {
-	case name == "exec" && t.transaction.key != nil:
-		c.keys, c.key, c.database = 1, core.NewKey(t.transaction.key), t.transaction.database
-		for cmd := range t.transaction.uses {
-			if err := t.mayUse(cmd, c.key); err != nil {
+	case name == "exec" && len(t.transaction.keys) > 0:
+		c.keys, c.key, c.database = len(t.transaction.keys), core.NewKey(t.transaction.keys[0]), t.transaction.database
+		for u := range t.transaction.uses {
+			if err := t.mayUse(u.command, core.NewKey(u.key)); err != nil {
 				return refusalOf(err)
 			}
 		}
@@ -64,7 +80,7 @@ func (t *session) checkInTransaction(c *call) string {
 	case c.command.flags&refused != 0:
 		return refusalFor(name, c.command.about)
 	default:
-		return "ERR " + strings.ToUpper(name) + " cannot be part of a transaction; only scripts, the commands for one key, PING, ECHO, TIME and SELECT can"
+		return "ERR " + strings.ToUpper(name) + " cannot be part of a transaction; only scripts, the commands for keys, PING, ECHO, TIME and SELECT can"
 	}
 	return ""
 }
@@ -101,9 +117,14 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	if c.command.flags&countsKeys != 0 {
 		t.scripts++
 	}
+	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return onekey.Contains(t.keys, key) })
 	switch t.size += size; {
-	case cmd.Key != nil && t.key != nil && (c.database != t.database || !bytes.Equal(cmd.Key, t.key)):
+	case cmd.Key != nil && len(t.keys) > 0 && c.database != t.database:
+		c.refuse(errSecondDatabase)
+	case cmd.Key != nil && c.database == 0 && len(t.keys)+len(added) > 1:
 		c.refuse(errSecondKey)
+	case len(t.keys)+len(added) > core.MaxTransactionKeys:
+		c.refuse(onekey.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.name) + " after EXEC")
 	case t.size > maxTransactionBytes || t.scripts > maxTransactionScripts:
@@ -112,9 +133,10 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	case !t.reserve(&c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
 	default:
-		if cmd.Key != nil {
-			t.key, t.database = cmd.Key, c.database
-			t.uses[c.command] = true
+		t.keys = append(t.keys, added...)
+		for _, key := range cmd.Keys() {
+			t.database = c.database
+			t.uses[use{c.command, string(key)}] = true
 		}
 		t.commands, c.text = append(t.commands, cmd), "QUEUED"
 	}
@@ -140,17 +162,17 @@ func replyOK() onekey.Reply { return onekey.Status("OK") }
 
 func multi(c *call, _ [][]byte) {
 	t := c.session
-	t.transaction = &transaction{selected: t.database, uses: map[*command]bool{}}
+	t.transaction = &transaction{selected: t.database, uses: map[use]bool{}}
 	if w := t.watch; w != nil {
-		t.transaction.key, t.transaction.database = w.key, w.database
+		t.transaction.keys, t.transaction.database = w.keys(), w.database
 	}
 }
 
 func exec(c *call, _ [][]byte) {
 	t := c.session.transaction
-	var watched *core.GuardedValue
+	var watched onekey.Values
 	if w := c.session.watch; w != nil {
-		watched = &w.value
+		watched = w.values
 	}
 	if t == nil {
 		c.fail("ERR EXEC without MULTI")
@@ -161,7 +183,7 @@ func exec(c *call, _ [][]byte) {
 	case t.aborted:
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	default:
-		reply := c.start(onekey.Transaction(t.key, t.commands, watched), t.size)
+		reply := c.start(onekey.Transaction(t.commands, watched), t.size)
 		if t.selected != c.session.database && c.await(0) && reply.Kind == onekey.KindArray { // SELECT was executed
 			c.session.use(t.selected)
 		}
@@ -176,7 +198,7 @@ func discard(c *call, _ [][]byte) {
 	c.session.endTransaction()
 }
 
-// unwatch has no effect in a transaction: EXEC checks the key before it executes the commands.
+// unwatch has no effect in a transaction: EXEC checks the keys before it executes the commands.
 func unwatch(c *call, args [][]byte) {
 	if c.session.transaction != nil {
 		c.queue(args, replyOK)
@@ -185,18 +207,26 @@ func unwatch(c *call, args [][]byte) {
 	}
 }
 
-// watchKey reads the version of a key. It waits for it, because MULTI needs it. If it fails, it changes nothing.
-func watchKey(c *call, args [][]byte) {
-	t := c.session
-	w := t.watch
-	if w == nil {
-		w = &watch{database: c.database, key: bytes.Clone(args[1])}
-	}
-	if w.database != c.database || slices.ContainsFunc(args[1:], func(key []byte) bool { return !bytes.Equal(key, w.key) }) {
-		c.fail("ERR only one key can be watched: " + onekey.TwoKeys)
+// watchKeys reads the versions of keys. It waits for them, because MULTI needs them. If it fails, it changes nothing.
+func watchKeys(c *call, args [][]byte) {
+	before := cmp.Or(c.session.watch, &watch{database: c.database})
+	keys := onekey.Distinct(append(before.keys(), args[1:]...))
+	switch {
+	case before.database != c.database:
+		c.fail(errSecondDatabase)
+		return
+	case len(keys) > core.MaxTransactionKeys:
+		c.fail(onekey.TooManyKeys())
 		return
 	}
-	if t.watch == nil && c.startJob(onekey.Watch(w.key, &w.value), jobBytes, func(onekey.Reply) {}) && c.await(0) {
-		t.watch = w
+	values := make(onekey.Values, len(keys))
+	for i := copy(values, before.values); i < len(keys); i++ {
+		values[i].Key = bytes.Clone(keys[i])
+		if !c.startJob(onekey.Watch(values[i].Key, &values[i].GuardedValue), jobBytes, func(onekey.Reply) {}) {
+			return
+		}
+	}
+	if c.await(0) {
+		c.session.watch = &watch{c.database, values}
 	}
 }

@@ -221,7 +221,7 @@ func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
 		}
 		if words[0] == "eval" {
 			s, _ := r.scripts.Load(args[2])
-			commands = append(commands, s.Command(key, args[3:], false))
+			commands = append(commands, s.Command([][]byte{key}, args[3:], false))
 		} else {
 			c, _ := r.commands[words[0]].Parse(args)
 			commands = append(commands, c)
@@ -231,9 +231,9 @@ func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
 	case len(commands) == 0:
 		return onekey.Watch(key, &call.watched)
 	case call.watch != 0:
-		return onekey.Transaction(key, commands, &call.watched)
+		return onekey.Transaction(commands, onekey.Values{{Key: key, GuardedValue: call.watched}})
 	case call.multi:
-		return onekey.Transaction(key, commands, nil)
+		return onekey.Transaction(commands, nil)
 	}
 	return commands[0]
 }

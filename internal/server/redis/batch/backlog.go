@@ -28,7 +28,7 @@ type Limits struct {
 	MaxBytes int           // largest value
 }
 
-// backlog has the jobs of a key, and ends them. Queue and Ordinary share it.
+// backlog has the jobs of a key, and ends them. Queue, Across and Ordinary share it.
 type backlog struct {
 	limits Limits
 	key    core.Key

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"bytes"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -20,6 +22,13 @@ type Job struct {
 
 	reply  onekey.Reply // of the latest try
 	losses uint32       // tries whose write has lost
+}
+
+// SortedKeys returns the keys of the job, in the order in which transactions hold them.
+func (j *Job) SortedKeys() [][]byte {
+	keys := j.Keys()
+	slices.SortFunc(keys, bytes.Compare)
+	return keys
 }
 
 // Result is how a job has ended.

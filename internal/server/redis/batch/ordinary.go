@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -37,6 +38,11 @@ type Ordinary struct {
 	sentFor int                // the number of jobs at the front that this request serves
 	wall    time.Duration      // from which its expiries were computed
 	alone   int                // the number of further writes that must have only one job
+
+	// A script that calls TIME needs a snapshot with the owner's clock. An empty transaction then takes the place of the read.
+	usesTime  bool // a script of the latest run has called TIME
+	fetching  bool // the latest request was that transaction
+	fromOwner bool // known is from the owner, although an older release sends no clock
 }
 
 // NewOrdinary returns the queue of a key in database 0.
@@ -61,10 +67,12 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 			continue
 		}
 		if readsFirst && q.known == nil {
-			return q.send(now, len(q.jobs), nil)
+			return q.read(now)
 		}
 		steps, n := q.record(clock, now)
 		switch now = clock(); {
+		case readsFirst && q.needsClock() && !q.fromOwner:
+			q.known = nil
 		case n == 0:
 			q.jobs[0].reply = onekey.TooManyWrites()
 			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
@@ -82,6 +90,23 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 	return nil, 0
 }
 
+// needsClock reports whether the jobs need the owner's clock. Read-only scripts do without it, because they must not need a write.
+func (q *Ordinary) needsClock() bool { return q.usesTime && mayWrite(q.jobs) }
+
+// read returns the request that gets the key for all jobs.
+func (q *Ordinary) read(now core.Now) (*core.Request, time.Duration) {
+	if q.fetching = q.needsClock(); q.fetching {
+		return q.send(now, len(q.jobs), &types.Transaction{})
+	}
+	return q.send(now, len(q.jobs), nil)
+}
+
+// clock returns the TIME of a script.
+func (q *Ordinary) clock() int64 {
+	q.usesTime = true
+	return cmp.Or(q.known.At, int64(q.wall))
+}
+
 // record runs the jobs at the front that can share a write, and returns their steps and their number. That is 0 if the first
 // job exceeds the limits of a transaction.
 func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.Step, n int) {
@@ -90,6 +115,7 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 	var v core.GuardedValue
 	if readsFirst {
 		v = onekey.ValueOf(q.known)
+		env.Clock, q.usesTime = q.clock, false
 	}
 	for _, j := range q.jobs {
 		joins := q.alone == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
@@ -135,20 +161,33 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 	q.noteResult(r.Code)
 	q.fresh = 0
 	switch {
+	case q.fetching:
+		return q.finishFetch(now, r)
 	case q.sent != nil && r.Code == core.CodeConditionFailed && r.Outcome == core.NotWritten:
 		q.lostAt = now.Mono
 		if r.Found == nil {
 			return turnPause
 		}
-		q.known = r.Found
+		q.known, q.fromOwner = r.Found, true
 	case q.sent != nil:
 		return q.finishWrite(now, r)
 	case r.Code == core.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
-		q.unconfirmed = r.Unconfirmed
+		q.unconfirmed, q.fromOwner = r.Unconfirmed, false
 	default:
 		return q.failRead(now, q.sentFor, r)
 	}
+	return 0
+}
+
+// finishFetch takes the result of the empty transaction. If that has no snapshot, it is sent again.
+func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
+	q.fetching = false
+	if r.Code != core.CodeOK {
+		return q.failRead(now, q.sentFor, r)
+	}
+	q.known, q.fresh = r.Found, q.sentFor
+	q.unconfirmed, q.fromOwner = false, true
 	return 0
 }
 

@@ -53,7 +53,7 @@ func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		switch now = clock(); {
 		case len(q.jobs) == 0, q.isLate(now):
 		case !onekey.Same(start, v):
-			w := core.GuardedWrite{If: condition, Value: v, Losses: q.jobs[0].losses} // no later job has lost more often
+			w := core.GuardedWrite{If: condition, Value: withNewTime(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
 			if condition == core.IfVersion {
 				w.Version = start.Version
 			}
@@ -90,8 +90,10 @@ func (q *Queue) start(now core.Now) (v core.GuardedValue, condition core.Conditi
 func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedValue, condition core.Condition) (v core.GuardedValue, applied, unchanged int) {
 	env := newEnv(began.Wall, q.limits.MaxBytes, q.random)
 	v = start
+	blind := condition == core.Always || condition == core.IfExists
 	for _, j := range q.jobs {
-		if applied > 0 && (j.Versioned && !onekey.Same(start, v) || clock().Mono-began.Mono > maxApplyTime) {
+		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
+		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime) {
 			break
 		}
 		v, j.reply = j.Apply(v, env)
@@ -100,11 +102,19 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedV
 		case !onekey.Same(start, v):
 		case applied <= q.fresh:
 			unchanged = applied
-		case condition == core.Always || condition == core.IfExists:
+		case blind:
 			return v, applied, 0 // the first job has not replaced the value that stands for any
 		}
 	}
 	return v, applied, unchanged
+}
+
+// withNewTime returns v with a time only if a script has raised it, because a node with a wrong clock refuses such a write.
+func withNewTime(stored, v core.GuardedValue) core.GuardedValue {
+	if v.Time <= stored.Time {
+		v.Time = 0
+	}
+	return v
 }
 
 // newEnv returns the environment for commands that run at a time since the Unix epoch. Redis counts whole milliseconds. The
@@ -147,7 +157,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 	case core.CodeOK:
 		v := onekey.Visible(q.sent.value)
 		if v.Exists() {
-			v.Version = r.Guarded.Version
+			v.Version, v.Time = r.Guarded.Version, r.Guarded.Time
 		}
 		if v.TTL != 0 { // later writes keep this lifetime
 			q.ends, v.TTL = q.sent.began+v.TTL, 0

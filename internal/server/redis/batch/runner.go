@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -12,7 +13,7 @@ import (
 // Options has the options of a Runner.
 type Options struct {
 	Limits
-	// Do executes a request, and returns after the timeout at the latest.
+	// Do executes a request, and returns after the timeout at the latest. It sets q.Arrived.
 	Do func(q *core.Request, timeout time.Duration) core.Result
 }
 
@@ -26,10 +27,18 @@ type Runner struct {
 	waiting map[name][]*Job // has an entry for each key with a goroutine
 }
 
-// name identifies a key.
+// name identifies a key, or a set of keys.
 type name struct {
 	database uint8
 	key      string
+	several  bool
+}
+
+func nameOf(j *Job) name {
+	if len(j.Others) > 0 {
+		return name{j.Database, fmt.Sprintf("%q", j.SortedKeys()), true}
+	}
+	return name{j.Database, string(j.Key), false}
 }
 
 // New returns a Runner.
@@ -44,10 +53,14 @@ func (r *Runner) Add(jobs ...*Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, j := range jobs {
-		n := name{j.Database, string(j.Key)}
+		n := nameOf(j)
 		earlier, hasGoroutine := r.waiting[n]
 		j.Arrived, r.waiting[n] = now, append(earlier, j)
-		if !hasGoroutine {
+		switch {
+		case hasGoroutine:
+		case n.several:
+			r.running.Go(func() { r.runAcross(n, j.SortedKeys()) })
+		default:
 			r.running.Go(func() { r.run(n) })
 		}
 	}
@@ -62,10 +75,15 @@ func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
 // Wait waits until all jobs have ended.
 func (r *Runner) Wait() { r.running.Wait() }
 
-// queue is a Queue or an Ordinary.
-type queue interface {
+// jobList is any queue.
+type jobList interface {
 	Add(jobs ...*Job)
 	Len() int
+}
+
+// queue is a Queue or an Ordinary.
+type queue interface {
+	jobList
 	Next(clock func() core.Now) (*core.Request, time.Duration)
 	Finish(now core.Now, r core.Result) time.Duration
 }
@@ -80,7 +98,7 @@ func (r *Runner) newQueue(n name) queue {
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
 	q := r.newQueue(n)
-	for r.take(n, q) {
+	for r.take(n, q, false) {
 		request, timeout := q.Next(r.now)
 		if request == nil {
 			continue
@@ -92,11 +110,39 @@ func (r *Runner) run(n name) {
 	}
 }
 
-// take moves the jobs that have arrived to the queue. It returns false if the key has no jobs. Then its goroutine must end.
-func (r *Runner) take(n name, q queue) bool {
+// runAcross is run for a set of keys.
+func (r *Runner) runAcross(n name, keys [][]byte) {
+	q := NewAcross(r.options.Limits, n.database, keys, newRandom())
+	for busy := true; r.take(n, q, busy); {
+		requests, timeout := q.Next(r.now)
+		if busy = len(requests) > 0; !busy {
+			continue
+		}
+		results := r.doAll(requests, timeout)
+		if pause := q.Finish(r.now(), results); pause > 0 {
+			<-time.After(pause)
+		}
+	}
+}
+
+// doAll executes requests at the same time.
+func (r *Runner) doAll(requests []*core.Request, timeout time.Duration) []core.Result {
+	results := make([]core.Result, len(requests))
+	var others sync.WaitGroup
+	for i := 1; i < len(requests); i++ {
+		others.Go(func() { results[i] = r.options.Do(requests[i], timeout) })
+	}
+	results[0] = r.options.Do(requests[0], timeout)
+	others.Wait()
+	return results
+}
+
+// take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs, and is not busy with earlier ones.
+// Then its goroutine must end.
+func (r *Runner) take(n name, q jobList, busy bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.Add(r.waiting[n]...); q.Len() == 0 {
+	if q.Add(r.waiting[n]...); q.Len() == 0 && !busy {
 		delete(r.waiting, n)
 		return false
 	}

@@ -15,6 +15,10 @@ type Env struct {
 	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
+	// Values has the keys of a command with Others.
+	Values Values
+	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use Now.
+	Clock func() int64
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has ended: the owners of the key do that. A value
@@ -25,6 +29,8 @@ type Apply func(v core.GuardedValue, env Env) (core.GuardedValue, Reply)
 type Command struct {
 	Key   []byte // nil: it uses no key
 	Apply Apply
+	// Others has its further keys, each once. With any, Apply works on Env.Values in place of its value; see Values.Run.
+	Others [][]byte
 
 	ReadOnly bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect
@@ -34,6 +40,14 @@ type Command struct {
 	Versioned bool
 	// Branches says that the value decides which commands run, as in a script.
 	Branches bool
+}
+
+// Keys returns all keys of the command, in a new slice.
+func (c *Command) Keys() [][]byte {
+	if c.Key == nil {
+		return nil
+	}
+	return append([][]byte{c.Key}, c.Others...)
 }
 
 // Record adds the writes of a command without Branches to env.Recording. That needs no value.
@@ -64,28 +78,32 @@ func Watch(key []byte, watched *core.GuardedValue) Command {
 	return Command{Key: key, Apply: read, ReadOnly: true, If: core.IfVersion, Versioned: true}
 }
 
-// Transaction returns a command that applies several commands for one key in one step. If watched is not nil and the key
-// has another value, or if a reply aborts, it applies none.
-func Transaction(key []byte, commands []Command, watched *core.GuardedValue) Command {
-	t := Command{Key: key, ReadOnly: true, If: core.IfVersion}
-	for _, c := range commands {
-		t.ReadOnly = t.ReadOnly && c.ReadOnly
-		t.Branches = t.Branches || c.Branches
+// Transaction returns a command that applies several commands in one step. If a watched key has another value, or if a reply
+// aborts, it applies none.
+func Transaction(commands []Command, watched Values) Command {
+	var keys [][]byte
+	for i := range watched {
+		keys = append(keys, watched[i].Key)
 	}
-	t.Apply = func(before core.GuardedValue, env Env) (core.GuardedValue, Reply) {
-		if watched != nil && !Same(*watched, before) {
-			return before, Reply{Kind: KindNullArray}
+	readOnly, branches := true, false
+	for _, c := range commands {
+		keys = append(append(keys, c.Key), c.Others...)
+		readOnly = readOnly && c.ReadOnly
+		branches = branches || c.Branches
+	}
+	t := Across(keys, func(vs Values, env Env) Reply {
+		for _, w := range watched {
+			if !Same(w.GuardedValue, vs.use(w.Key).GuardedValue) {
+				return Reply{Kind: KindNullArray}
+			}
 		}
-		v, undo := before, env.Recording.Mark()
-		replies := collect(len(commands), func(i int) (r Reply) {
-			v, r = commands[i].Apply(v, env)
-			return r
-		})
+		undo := vs.Mark(env.Recording)
+		replies := collect(len(commands), func(i int) Reply { return vs.Run(&commands[i], env) })
 		if replies.Kind == KindError {
 			undo()
-			return before, replies
 		}
-		return v, replies
-	}
+		return replies
+	})
+	t.ReadOnly, t.Branches = readOnly, branches
 	return t
 }

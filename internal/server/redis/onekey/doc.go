@@ -5,6 +5,8 @@
 // commands here, and record their writes; see Recording.
 //
 //	command.go     what a command is, and transactions
+//	values.go      the keys of a transaction or script, on which it runs its commands
+//	several.go     the commands with several keys
 //	table.go       all commands, with a handler for each
 //	key.go         the value that a handler reads and changes
 //	fields.go      how sets and hashes are stored

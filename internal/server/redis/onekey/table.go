@@ -8,9 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// TwoKeys says why nothing can use two keys at once.
-const TwoKeys = "each key has its own owners, so two keys cannot be used in one step; keep what belongs together in one hash"
-
 // Access says what a command does with its key.
 type Access uint8
 
@@ -44,6 +41,9 @@ func NewTable() Table {
 	for _, r := range Readers() {
 		t[r.Name] = r.spec()
 	}
+	for _, s := range atomicCommands() {
+		t[s.Name] = s
+	}
 	return t
 }
 
@@ -52,9 +52,12 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	if !syntax.HasArity(args, s.Arity) || s.Step > 0 && (len(args)-1)%s.Step != 0 {
 		return Command{}, syntax.WrongArity(s.Name)
 	}
+	if s.IsAtomic() {
+		return s.parseSeveral(args[1:])
+	}
 	for i := 1 + s.Step; s.Step > 0 && i < len(args); i += s.Step {
 		if !bytes.Equal(args[i], args[1]) {
-			return Command{}, "ERR " + TwoKeys
+			return s.parseSeveral(args[1:])
 		}
 	}
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
@@ -161,22 +160,25 @@ func (s *Script) compile(source []byte) (err error) {
 	return err
 }
 
-// Command returns the command that runs the script. key may be nil. The command keeps key and args.
-func (s *Script) Command(key []byte, args [][]byte, readOnly bool) onekey.Command {
+// Command returns the command that runs the script. It keeps keys and args. A key with an empty name is only a placeholder.
+func (s *Script) Command(keys, args [][]byte, readOnly bool) onekey.Command {
 	readOnly = readOnly || s.readOnly
-	apply := func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+	c := onekey.Across(keys, func(values onekey.Values, env onekey.Env) onekey.Reply {
 		if !s.engine.takeTurn() {
-			return v, onekey.Abort(errBusy)
+			return onekey.Abort(errBusy)
 		}
 		defer s.engine.endTurn()
-		r := &run{script: s, key: key, args: args, readOnly: readOnly, value: v, env: env}
-		undo := env.Recording.Mark()
+		r := &run{script: s, keys: keys, args: args, readOnly: readOnly, values: values, env: env}
+		r.loadTime()
+		undo := values.Mark(env.Recording)
 		reply, ok := r.execute()
-		if !ok {
+		if ok {
+			r.storeTime()
+		} else {
 			undo()
-			return v, reply
 		}
-		return r.value, reply
-	}
-	return onekey.Command{Key: key, Apply: apply, ReadOnly: readOnly, If: core.IfVersion, Branches: true}
+		return reply
+	})
+	c.ReadOnly, c.Branches = readOnly, true
+	return c
 }

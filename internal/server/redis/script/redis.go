@@ -1,10 +1,9 @@
 package script
 
 import (
-	"bytes"
 	"fmt"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
@@ -95,17 +94,15 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 }
 
 // command executes a command.
-func (r *run) command(args [][]byte) (reply onekey.Reply) {
+func (r *run) command(args [][]byte) onekey.Reply {
 	if len(args) == 1 && syntax.Is(args[0], "time") {
-		at := time.Unix(0, r.env.Now)
-		return onekey.Array(onekey.Bulk(fmt.Append(nil, at.Unix())), onekey.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
+		return r.timeReply()
 	}
 	c, line := r.parse(args)
 	if line != "" {
 		return onekey.Error(line)
 	}
-	r.value, reply = c.Apply(r.value, r.env)
-	return reply
+	return r.values.Run(&c, r.env)
 }
 
 // parse returns a command that the script may execute, or an error line.
@@ -121,8 +118,8 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	}
 	switch c, line = spec.Parse(args); {
 	case line != "":
-	case r.key == nil || !bytes.Equal(c.Key, r.key):
-		line = "ERR a script can only use the key in KEYS[1]: " + onekey.TwoKeys
+	case r.isUndeclared(c.Key) || slices.ContainsFunc(c.Others, r.isUndeclared):
+		line = "ERR a script can only use the keys in KEYS, because the node reads them before it runs the script"
 	case r.readOnly && !c.ReadOnly:
 		line = "ERR Write commands are not allowed from read-only scripts."
 	case c.Versioned:
@@ -130,3 +127,5 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	}
 	return c, line
 }
+
+func (r *run) isUndeclared(key []byte) bool { return len(key) == 0 || !onekey.Contains(r.keys, key) }

@@ -3,7 +3,6 @@ package script
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
@@ -14,13 +13,15 @@ const maxErrorBytes = 1 << 10
 // run is one execution of a script.
 type run struct {
 	script   *Script
-	key      []byte // nil: the script has none
+	keys     [][]byte
 	args     [][]byte
 	readOnly bool
 	env      onekey.Env
 
-	value      core.GuardedValue // of the key, with the changes so far
-	replyBytes int               // memory of the reply so far
+	values     onekey.Values // of its keys, and of the other keys of its transaction
+	time       int64         // the reply to TIME, in Unix nanoseconds
+	sawTime    bool          // the script has called TIME
+	replyBytes int           // memory of the reply so far
 }
 
 func runOf(l *lua.State) *run { return l.Host.(*run) }
@@ -32,11 +33,7 @@ func (r *run) Seed() uint64 { return r.env.Random.Uint64() }
 func (r *run) execute() (reply onekey.Reply, ok bool) {
 	e := r.script.engine
 	err := e.environment().Run(e.limits, r, func(l *lua.State) {
-		var keys [][]byte
-		if r.key != nil {
-			keys = [][]byte{r.key}
-		}
-		setList(l, "KEYS", keys)
+		setList(l, "KEYS", r.keys)
 		setList(l, "ARGV", r.args)
 		raised := l.Try(func() { reply = r.toReply(l, l.Call(l.NewFunction(r.script.code)), 0) })
 		if ok = raised == nil; !ok {

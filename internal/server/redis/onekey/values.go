@@ -1,0 +1,133 @@
+package onekey
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// MaxValuesBytes limits the values of all keys of a transaction or script together.
+const MaxValuesBytes = 4 << 20
+
+// Values has the keys of a transaction or script while it runs.
+type Values []Value
+
+// Value is one of these keys, with the changes so far.
+type Value struct {
+	core.GuardedValue
+	Key      []byte
+	Used     bool // a command has read or written it
+	ReadOnly bool // it is a further key of a script in database 0
+}
+
+// Across returns a command that runs on some keys, which may repeat. With one key or none, it is a command like any other.
+func Across(keys [][]byte, run func(Values, Env) Reply) Command {
+	c := Command{If: core.IfVersion}
+	if keys = Distinct(keys); len(keys) > 0 {
+		c.Key, c.Others = keys[0], keys[1:]
+	}
+	c.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+		if len(keys) != 1 {
+			return v, run(env.Values, env)
+		}
+		only := Values{{GuardedValue: v, Key: keys[0]}}
+		reply := run(only, env)
+		return only[0].GuardedValue, reply
+	}
+	return c
+}
+
+// Distinct returns keys without repetitions and empty names. It stops when it has more than a transaction can use.
+func Distinct(keys [][]byte) (distinct [][]byte) {
+	if len(keys) == 1 && len(keys[0]) > 0 {
+		return keys
+	}
+	for _, key := range keys {
+		if len(distinct) <= core.MaxTransactionKeys && len(key) > 0 && !Contains(distinct, key) {
+			distinct = append(distinct, key)
+		}
+	}
+	return distinct
+}
+
+// Contains reports whether a key is among some keys.
+func Contains(keys [][]byte, key []byte) bool {
+	return slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(other, key) })
+}
+
+// Find returns the value of a key, which must be one of vs.
+func (vs Values) Find(key []byte) *Value {
+	return &vs[slices.IndexFunc(vs, func(v Value) bool { return bytes.Equal(v.Key, key) })]
+}
+
+// use is Find for a value on which a reply or a write depends.
+func (vs Values) use(key []byte) *Value {
+	v := vs.Find(key)
+	v.Used = true
+	return v
+}
+
+// Run executes a command whose keys are among vs.
+func (vs Values) Run(c *Command, env Env) Reply {
+	if c.Key == nil || len(c.Others) > 0 {
+		env.Values = vs
+		_, reply := c.Apply(core.GuardedValue{}, env)
+		return reply
+	}
+	v := vs.use(c.Key)
+	if v.ReadOnly && !c.ReadOnly {
+		return Error("ERR a script in database 0 can write only KEYS[1], and read its other keys; use database 1")
+	}
+	after, reply := c.Apply(v.GuardedValue, env)
+	if growth := len(after.Data) - len(v.Data); env.Recording == nil && growth > 0 && vs.Size()+growth > MaxValuesBytes {
+		return TooLargeValues()
+	}
+	v.GuardedValue = after
+	return reply
+}
+
+// Size returns the bytes of all values.
+func (vs Values) Size() (n int) {
+	for i := range vs {
+		n += len(vs[i].Data)
+	}
+	return n
+}
+
+// Mark returns a function that undoes all changes from here on, also those in a recording, which may be nil. Keys stay used.
+func (vs Values) Mark(r *Recording) (undo func()) {
+	before, undoRecording := slices.Clone(vs), r.Mark()
+	return func() {
+		undoRecording()
+		for i := range vs {
+			vs[i].GuardedValue = before[i].GuardedValue
+		}
+	}
+}
+
+// TooLargeValues returns the error for keys above MaxValuesBytes.
+func TooLargeValues() Reply {
+	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together; nothing was written", MaxValuesBytes>>20))
+}
+
+// TooManyKeys returns the error line for more keys than core.MaxTransactionKeys.
+func TooManyKeys() string {
+	return fmt.Sprintf("ERR a transaction or script can use at most %d keys; send fewer keys at a time", core.MaxTransactionKeys)
+}
+
+// WithOthers returns c as a command for its first key alone. It finds these values in its other keys, and cannot write them.
+func (c *Command) WithOthers(others []core.GuardedValue) Command {
+	single := *c
+	single.Others = nil
+	single.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+		vs := Values{{GuardedValue: v, Key: c.Key}}
+		for i, key := range c.Others {
+			vs = append(vs, Value{GuardedValue: others[i], Key: key, ReadOnly: true})
+		}
+		reply := vs.Run(c, env)
+		return vs[0].GuardedValue, reply
+	}
+	return single
+}

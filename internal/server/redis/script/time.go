@@ -1,0 +1,42 @@
+package script
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+// Scripts for one key run at many nodes, whose clocks differ. If TIME went back and forth with them, a token bucket would refill
+// at each step forward. So a guarded key keeps the highest TIME of its writers, and database 0 uses the clock of the key's owner.
+
+// loadTime sets the time of the run before any command, which could delete a key with its time.
+func (r *run) loadTime() {
+	r.time = r.env.Now
+	for i := range r.values {
+		r.time = max(r.time, r.values[i].Time)
+	}
+}
+
+// timeReply returns the reply to TIME.
+func (r *run) timeReply() onekey.Reply {
+	r.sawTime = true
+	if r.env.Clock != nil {
+		return formatTime(r.env.Clock())
+	}
+	return formatTime(r.time)
+}
+
+func formatTime(nanoseconds int64) onekey.Reply {
+	at := time.Unix(0, nanoseconds)
+	return onekey.Array(onekey.Bulk(fmt.Append(nil, at.Unix())), onekey.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
+}
+
+// storeTime gives the time that the script has seen to the values that are about to be written.
+func (r *run) storeTime() {
+	for i := range r.values {
+		if v := &r.values[i]; r.sawTime && v.Exists() && v.Version == 0 {
+			v.Time = r.time
+		}
+	}
+}
