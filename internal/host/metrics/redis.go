@@ -1,11 +1,16 @@
 package metrics
 
+import "github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+
 func redisFamilies(r *Reading) []family {
 	c := &r.Channels
 	return []family{
 		counters("redis_refused_total", "Commands of Redis that were refused as unsupported, also within scripts. A series begins with its first refusal. "+
 			"The label helps is database, setting, upgrade or nothing. The command dynamo status names a client.",
 			[]string{"command", "reason", "helps"}, func(emit emitValue) {
+				if len(r.RedisRefusals) == 0 { // so that every node has the metric
+					emit(0, refusal.Other, refusal.NoCommand.Info().Name, refusal.NoCommand.Info().Helps)
+				}
 				for _, one := range r.RedisRefusals {
 					emit(float64(one.Count), one.Command, one.Reason, one.Helps)
 				}

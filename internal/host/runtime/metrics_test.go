@@ -837,6 +837,9 @@ func excuses() map[string]string {
 	for _, name := range []string{"watchers", "watchers_refused_total", "watch_resets_total", "watch_memory_bytes", "request_steps_total", "request_duration_seconds{op=range}"} {
 		all["dynamo_"+name] = "library.TestMetricsOfRangesAndWatches, and the tests of rules.Waiter"
 	}
+	for _, name := range []string{"refused_total", "subscribers", "published_total", "subscribers_closed_total"} {
+		all["dynamo_redis_"+name] = "redis.TestOperatorSeesRefusals and redis.TestSlowSubscriberIsClosed"
+	}
 	for _, reason := range []string{"refused", "expired", "unknown"} {
 		all["dynamo_transport_dropped_total{reason="+reason+"}"] = "transporttest"
 	}

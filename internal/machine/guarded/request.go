@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 )
 
 const (
@@ -108,16 +109,17 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 
 // formatOf returns the format that all members must read before a request can begin.
 func formatOf(q *core.Request) core.Format {
-	if q.Guarded.Step != nil {
+	if v := &q.Guarded.Write.Value; q.Guarded.Step != nil || sortedset.Is(v.Type, v.Data) {
 		return core.FormatTransactions
 	}
 	return core.FormatGuarded
 }
 
-// prepareForOlderFormat lets a transaction ask the members to agree on its format. A plain write goes without the time of its script.
+// prepareForOlderFormat lets a transaction or sorted set ask the members to agree on its format.
+// A plain write goes without the time of its script.
 func (r *request) prepareForOlderFormat(now core.Now) {
 	switch {
-	case r.Guarded.Step != nil:
+	case formatOf(r.Request) == core.FormatTransactions:
 		r.m.formatTill = now.Mono + needFor
 	case r.Guarded.Write.Value.Time != 0:
 		r.Guarded = new(*r.Guarded)
@@ -205,7 +207,7 @@ func (r *request) obstacle(now core.Now) core.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
 		return core.CodeNoMajority
-	case r.Guarded.Step != nil && r.m.view.Agreed < core.FormatTransactions:
+	case r.m.view.Agreed < core.FormatTransactions && formatOf(r.Request) == core.FormatTransactions:
 		return core.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK

@@ -257,3 +257,15 @@ func TestConcurrentPuts(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+func TestPublishedMessagesLeaveSpace(t *testing.T) {
+	for _, size := range []int{1, 200 << 10} {
+		q, accepted := newQueue(), 0
+		for e := (&core.Envelope{Msg: &core.Published{Messages: []core.Publication{{Data: make([]byte, size)}}}}); q.Put(e); {
+			accepted++
+		}
+		if accepted == 0 || !q.Put(envelope(0, size, time.Hour)) {
+			t.Errorf("after %d published messages of %d bytes, the queue takes no write", accepted, size)
+		}
+	}
+}

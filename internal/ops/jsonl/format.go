@@ -45,7 +45,7 @@ func (e rowError) Unwrap() error { return e.error }
 
 // open returns the objects of a file. warn is called if they may differ from what the file's author has meant.
 func open(file io.Reader, m *Mapping, warn func(string)) (source, error) {
-	text, err := openText(file)
+	text, err := OpenText(file)
 	switch {
 	case err != nil:
 		return nil, err

@@ -39,7 +39,7 @@ func checkRoundTrip(t rapid.TB, want *backup.Record) {
 
 // checkFile reads any bytes as an import does, and returns the number of good objects.
 func checkFile(t *testing.T, file []byte) (good int) {
-	text, err := openText(bytes.NewReader(file))
+	text, err := OpenText(bytes.NewReader(file))
 	if err != nil {
 		return 0
 	}

@@ -18,8 +18,8 @@ import (
 // beginBytes is enough of a file to tell what it is.
 const beginBytes = 32
 
-// openText returns the content of a file in UTF-8, or says what the file is instead.
-func openText(file io.Reader) (*bufio.Reader, error) {
+// OpenText returns the content of a file in UTF-8, or says what the file is instead.
+func OpenText(file io.Reader) (*bufio.Reader, error) {
 	in := bufio.NewReaderSize(file, bufferBytes)
 	begin, err := in.Peek(beginBytes)
 	if strings.HasPrefix(string(begin), "\x1f\x8b") {

@@ -15,7 +15,7 @@ import (
 
 // summary returns the line and the key of each object of a file, and the error that ends it.
 func summary(file string) string {
-	text, err := openText(iotest.OneByteReader(strings.NewReader(file)))
+	text, err := OpenText(iotest.OneByteReader(strings.NewReader(file)))
 	if err != nil {
 		return err.Error()
 	}

@@ -18,6 +18,10 @@
 //	guarded.go     the table of the databases 1 to 15, whose commands are in package onekey and run in package batch
 //	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
+//	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
+//	publish.go     PUBLISH, also after the commit of a script or transaction
+//	unsupported.go counts refused commands, with the reasons of package refusal
+//	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //
 // A new command that only reads needs an entry in onekey.Readers. Any other needs a line in the table and a handler. The
 // handler checks the arguments, starts requests with call.get, call.write and their like, and sets call.reply, which

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -119,9 +120,16 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
-	switch keep := func(r onekey.Reply) { reply = r }; {
+	if cmd.Branches || c.command.name == "exec" {
+		cmd = c.collectEffects().Collect(cmd)
+	}
+	keep := func(r onekey.Reply) {
+		reply = r
+		c.countIfAborted(r)
+	}
+	switch {
 	case len(cmd.Others) >= core.MaxTransactionKeys:
-		c.fail(onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
 	case cmd.Key != nil && c.database == 0:
@@ -129,7 +137,8 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	case cmd.Key != nil:
 		c.startJob(cmd, size, keep)
 	default:
-		reply = c.session.server.batches.ApplyWithoutKey(cmd)
+		keep(c.session.server.batches.ApplyWithoutKey(cmd))
+		c.awaitTurnToPublish()
 		c.reserve(core.OpGuardedGet, int64(reply.Size()))
 	}
 	return &reply

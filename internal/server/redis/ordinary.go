@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -39,7 +40,7 @@ func directlyOrAsJob(spec onekey.Spec, directly func(*call, [][]byte), condition
 	return func(c *call, args [][]byte) {
 		switch conditional := isSet && hasCondition(args[3:]); {
 		case conditional && !conditions:
-			c.refuse(noConditions)
+			c.unsupported(refusal.NeedsConditions, noConditions)
 		case conditional, c.session.transaction != nil:
 			asJob(c, args)
 		default:

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -27,13 +28,26 @@ func publish(c *call, args [][]byte) {
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 }
 
+// awaitTurnToPublish lets a script without keys wait for the earlier commands of its connection, if it has published anything.
+func (c *call) awaitTurnToPublish() {
+	if t := c.session; c.effects != nil && len(c.effects.Messages) > 0 {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.waitWhile(func() bool { return t.running > 1 })
+	}
+}
+
+// errNoChannels is the error until the members have agreed on core.FormatTransactions. A client cannot hasten that: subscribers retry
+// by themselves, and would end the time in which an operator can go back to the older release.
+const errNoChannels = "ERR unsupported: publish and subscribe begin 10 minutes after all members have been upgraded"
+
 // checkChannels returns an error line if the node cannot pass messages at present.
 func (s *Server) checkChannels() string {
 	switch {
 	case !s.Backend.Status().Serving:
 		return failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady))
 	case s.Peers.Agreed() < core.FormatTransactions:
-		return failureOf(core.OpGet, core.NotExecuted(core.CodeUnsupported))
+		return errNoChannels
 	}
 	return ""
 }
@@ -44,6 +58,7 @@ type effects struct {
 	call     *call
 	access   *users.Session // a copy, because the connection goes on with its next command
 	reserved int            // bytes for messages
+	refused  string         // the error line of the first message that was not admitted
 }
 
 // collectEffects returns where the call records its effects. They take place when it ends.
@@ -53,22 +68,39 @@ func (c *call) collectEffects() *onekey.Effects {
 	return &c.effects.Effects
 }
 
-// Admit implements onekey.Channels.
+// Admit implements onekey.Channels. A further run gets the same answers about the state of the node, because database 0 runs a
+// transaction once before its write, and again afterwards for the reply.
 func (e *effects) Admit(channel []byte, totalBytes int) onekey.Reply {
+	receivers, hasSpace := e.call.session.server.broker.Admit(channel)
+	if e.refused == "" {
+		e.refused = e.check(channel, totalBytes, hasSpace)
+	}
+	if e.refused == errNoChannels {
+		e.Refuse("publish", refusal.Upgrade)
+	}
+	if e.refused != "" {
+		return onekey.Abort(e.refused)
+	}
+	return onekey.Integer(int64(receivers))
+}
+
+// check reserves the memory for a message, or returns an error line.
+func (e *effects) check(channel []byte, totalBytes int, hasSpace bool) string {
 	t := e.call.session
 	if err := rules.CheckAccess(t.ctx, e.access, t.server.needs.write, string(channel)); err != nil {
-		return onekey.Abort(refusalOf(err))
+		return refusalOf(err)
+	}
+	if totalBytes <= e.reserved {
+		return ""
 	}
 	if line := t.server.checkChannels(); line != "" {
-		return onekey.Abort(line)
+		return line
 	}
-	receivers, ok := t.server.broker.Admit(channel)
-	more := max(0, totalBytes-e.reserved)
-	if !ok || !e.call.tryReserve(int64(more)) {
-		return onekey.Abort(fmt.Sprintf("TRYAGAIN too many messages wait; a node publishes at most %d MiB a second", pubsub.BytesPerSecond>>20))
+	if !hasSpace || !e.call.tryReserve(int64(totalBytes-e.reserved)) {
+		return fmt.Sprintf("TRYAGAIN too many messages wait; a node publishes at most %d MiB a second", pubsub.BytesPerSecond>>20)
 	}
-	e.reserved += more
-	return onekey.Integer(int64(receivers))
+	e.reserved = totalBytes
+	return ""
 }
 
 // carryOut counts the refusals of a call that has ended, and publishes its messages unless it has failed. A write with an unknown

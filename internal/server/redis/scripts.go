@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
@@ -57,6 +58,7 @@ func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]
 	return func(c *call, args [][]byte) {
 		keys, line := countKeys(args)
 		if keys > core.MaxTransactionKeys {
+			c.countRefusal(c.command.name, refusal.Limit)
 			line = onekey.TooManyKeys()
 		}
 		if line != "" {

@@ -63,6 +63,9 @@ func subscribe(kind pubsub.Kind) func(*call, [][]byte) {
 			return
 		}
 		if line := t.server.checkChannels(); line != "" {
+			if line == errNoChannels {
+				c.countRefusal(c.command.name, refusal.Upgrade)
+			}
 			c.fail(line)
 			return
 		}

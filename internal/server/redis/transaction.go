@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -80,7 +81,10 @@ func (t *session) checkInTransaction(c *call) string {
 	case c.command.flags&refused != 0:
 		return refusalFor(name, c.command.about)
 	default:
-		return "ERR " + strings.ToUpper(name) + " cannot be part of a transaction; only scripts, the commands for keys, PING, ECHO, TIME and SELECT can"
+		if name != "multi" && name != "watch" { // Redis refuses these too
+			c.countRefusal(name, t.server.catalogue.whyNotQueued(name))
+		}
+		return "ERR " + strings.ToUpper(name) + " cannot be part of a transaction; only scripts, the commands for keys, PUBLISH, PING, ECHO, TIME and SELECT can"
 	}
 	return ""
 }
@@ -120,15 +124,16 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return onekey.Contains(t.keys, key) })
 	switch t.size += size; {
 	case cmd.Key != nil && len(t.keys) > 0 && c.database != t.database:
-		c.refuse(errSecondDatabase)
+		c.unsupported(refusal.InTransaction, errSecondDatabase)
 	case cmd.Key != nil && c.database == 0 && len(t.keys)+len(added) > 1:
+		c.countRefusal("multi", refusal.NeedsGuarded)
 		c.refuse(errSecondKey)
 	case len(t.keys)+len(added) > core.MaxTransactionKeys:
-		c.refuse(onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.name) + " after EXEC")
 	case t.size > maxTransactionBytes || t.scripts > maxTransactionScripts:
-		c.refuse(fmt.Sprintf("ERR a transaction can have at most %d scripts and %d MiB, of which each command takes %d KiB and its arguments",
+		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d scripts and %d MiB, of which each command takes %d KiB and its arguments",
 			maxTransactionScripts, maxTransactionBytes>>20, jobBytes>>10))
 	case !t.reserve(&c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
@@ -213,10 +218,10 @@ func watchKeys(c *call, args [][]byte) {
 	keys := onekey.Distinct(append(before.keys(), args[1:]...))
 	switch {
 	case before.database != c.database:
-		c.fail(errSecondDatabase)
+		c.unsupported(refusal.InTransaction, errSecondDatabase)
 		return
 	case len(keys) > core.MaxTransactionKeys:
-		c.fail(onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 		return
 	}
 	values := make(onekey.Values, len(keys))

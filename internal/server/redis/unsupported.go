@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -44,6 +46,14 @@ func (k *catalogue) whyRefused(name string) refusal.Reason {
 		return refusal.NeedsGuarded
 	}
 	return refusal.NeedsConditions
+}
+
+// whyNotQueued returns the reason for a command that some table does not allow in a transaction.
+func (k *catalogue) whyNotQueued(name string) refusal.Reason {
+	if k.guarded[name].flags&queues != 0 {
+		return refusal.NeedsGuarded
+	}
+	return refusal.InTransaction
 }
 
 // The commands of later releases of Redis, and the prefixes of the commands of common modules.
@@ -85,12 +95,23 @@ func refusedSubcommand(name string, args [][]byte) string {
 	return ""
 }
 
+// hasTooLongScript reports whether a command sends a script above the limit.
+func hasTooLongScript(name string, args [][]byte) bool {
+	switch name {
+	case "eval", "eval_ro":
+		return len(args) > 1 && len(args[1]) > script.MaxSourceBytes
+	case "script":
+		return len(args) > 2 && len(args[2]) > script.MaxSourceBytes
+	}
+	return false
+}
+
 func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }
 
 // Refusals returns the counts of the commands that the node has refused as unsupported.
 func (s *Server) Refusals() []nodestatus.RedisRefusal { return s.refusals.List() }
 
-// countIfMissing counts a command that the selected database does not have. Clients that have not said who they are cannot
+// countIfMissing counts a command that no handler of the selected database can execute. Clients that have not said who they are cannot
 // raise the alert.
 func (c *call) countIfMissing(args [][]byte) {
 	switch t := c.session; {
@@ -98,6 +119,8 @@ func (c *call) countIfMissing(args [][]byte) {
 	case c.command == nil, c.command.flags&refused != 0:
 		name := lowerName(args[0])
 		c.countRefusal(name, t.server.catalogue.whyRefused(name))
+	case hasTooLongScript(c.command.name, args):
+		c.countRefusal(c.command.name, refusal.Limit)
 	case c.keys == 0:
 		if name := refusedSubcommand(c.command.name, args); name != "" {
 			c.countRefusal(name, refusal.NoCommand)
@@ -109,6 +132,13 @@ func (c *call) countIfMissing(args [][]byte) {
 func (c *call) unsupported(why refusal.Reason, line string) {
 	c.countRefusal(c.command.name, why)
 	c.refuse(line)
+}
+
+// countIfAborted counts a script or transaction that has reached a limit, unless it has reported a refusal itself.
+func (c *call) countIfAborted(r onekey.Reply) {
+	if r.Aborts && bytes.HasPrefix(r.Data, []byte("ERR")) && c.effects != nil && len(c.effects.Refused) == 0 {
+		c.effects.Refuse(c.command.name, refusal.Limit)
+	}
 }
 
 // countRefusal counts a refusal of the call, or of a command within it.

@@ -99,7 +99,7 @@ func Transaction(commands []Command, watched Values) Command {
 				return Reply{Kind: KindNullArray}
 			}
 		}
-		undo := vs.Mark(env.Recording)
+		undo := vs.Mark(env)
 		replies := collect(len(commands), func(i int) Reply { return vs.Run(&commands[i], env) })
 		if replies.Kind == KindError {
 			undo()

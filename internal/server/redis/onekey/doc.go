@@ -14,6 +14,8 @@
 //	builder.go     runs these commands on a guarded key
 //	record.go      collects the writes for database 0
 //	steps.go       what each command writes there
+//	effects.go     collects the published messages and the refusals of a script or transaction
+//	sorted.go …    sorted sets, which only guarded keys have
 //	strings.go …   the other handlers, one file for each group
 //
 // Replies and errors are those of Redis 7.2.

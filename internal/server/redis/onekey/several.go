@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -34,6 +35,7 @@ func (s Spec) parseSeveral(args [][]byte) (Command, string) {
 		case !s.IsAtomic():
 			return s.runForEach(vs, args, env)
 		case env.Recording != nil:
+			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
 			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts of database 0; use database 1")
 		case s.Name == "msetnx":
 			return msetnx(vs, args, env)
@@ -46,7 +48,7 @@ func (s Spec) parseSeveral(args [][]byte) (Command, string) {
 
 // runForEach executes MGET, MSET, DEL or EXISTS for one key after the other. After an error, no key has changed.
 func (s Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
-	undo, size := vs.Mark(env.Recording), 0
+	undo, size := vs.Mark(env), 0
 	for part := range slices.Chunk(args, s.Step) {
 		c, _ := s.Parse(append([][]byte{[]byte(s.Name)}, part...)) // it has one key and the right number of arguments
 		r := vs.Run(&c, env)

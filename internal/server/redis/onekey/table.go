@@ -2,9 +2,11 @@ package onekey
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -63,6 +65,7 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
 		if env.Recording != nil && s.Access&Writes != 0 {
 			if line := env.Recording.add(s.Name, args[2:], env.Now); line != "" {
+				env.Effects.Refuse(s.Name, cmp.Or(s.RefusalInDatabase0(), refusal.Limit))
 				return v, Error(line)
 			}
 		}
@@ -82,6 +85,14 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: condition(s.Name, args[2:]), Versioned: s.Name == versionCommand,
 	}, ""
+}
+
+// RefusalInDatabase0 returns why a script of database 0 cannot call the command, or refusal.None.
+func (s Spec) RefusalInDatabase0() refusal.Reason {
+	if s.Access&Writes != 0 && stepFuncOf(s.Name) == nil {
+		return refusal.NeedsGuarded
+	}
+	return refusal.None
 }
 
 // condition returns Command.If. args begin after the key.

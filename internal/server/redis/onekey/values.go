@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // MaxValuesBytes limits the values of all keys of a transaction or script together.
@@ -78,6 +79,7 @@ func (vs Values) Run(c *Command, env Env) Reply {
 	}
 	v := vs.use(c.Key)
 	if v.ReadOnly && !c.ReadOnly {
+		env.Effects.Refuse("eval", refusal.NeedsGuarded)
 		return Error("ERR a script in database 0 can write only KEYS[1], and read its other keys; use database 1")
 	}
 	after, reply := c.Apply(v.GuardedValue, env)
@@ -96,11 +98,12 @@ func (vs Values) Size() (n int) {
 	return n
 }
 
-// Mark returns a function that undoes all changes from here on, also those in a recording, which may be nil. Keys stay used.
-func (vs Values) Mark(r *Recording) (undo func()) {
-	before, undoRecording := slices.Clone(vs), r.Mark()
+// Mark returns a function that undoes all changes from here on, also recorded writes and published messages. Keys stay used.
+func (vs Values) Mark(env Env) (undo func()) {
+	before, undoRecording, undoMessages := slices.Clone(vs), env.Recording.Mark(), env.Effects.Mark()
 	return func() {
 		undoRecording()
+		undoMessages()
 		for i := range vs {
 			vs[i].GuardedValue = before[i].GuardedValue
 		}

@@ -40,7 +40,7 @@ func (r Reason) Info() Info {
 		UndeclaredKey:   {"undeclared_key", "nothing", "a script uses a key that is not in KEYS" + noHelp},
 		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as cmsgpack or bit" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
-		Limit:           {"limit", "nothing", "the command exceeds a limit of transactions, scripts or channels" + noHelp},
+		Limit:           {"limit", "nothing", "the command exceeds a limit of size, time or number of keys" + noHelp},
 		Upgrade:         {"upgrade", "upgrade", "a member may run a release that lacks this; upgrade all nodes"},
 	}[r]
 }

@@ -25,8 +25,8 @@ const (
 	// maxWait limits how long a script waits for its turn.
 	maxWait = time.Second
 
-	// maxSourceBytes limits a script, and with it the time and memory to compile it.
-	maxSourceBytes = 64 << 10
+	// MaxSourceBytes limits a script, and with it the time and memory to compile it.
+	MaxSourceBytes = 64 << 10
 
 	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 40 times as much.
 	maxScripts     = 1000
@@ -74,7 +74,7 @@ func shaOf(data []byte) string {
 
 // Known returns the script with a source if the engine has it, or nil. It never waits.
 func (e *Engine) Known(source []byte) *Script {
-	if len(source) > maxSourceBytes {
+	if len(source) > MaxSourceBytes {
 		return nil
 	}
 	return e.Find(shaOf(source))
@@ -82,8 +82,8 @@ func (e *Engine) Known(source []byte) *Script {
 
 // Load returns the script with a source, or an error line. Unless the script is known, Load waits for a turn and compiles it.
 func (e *Engine) Load(source []byte) (*Script, string) {
-	if len(source) > maxSourceBytes {
-		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), maxSourceBytes)
+	if len(source) > MaxSourceBytes {
+		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), MaxSourceBytes)
 	}
 	sha := shaOf(source)
 	if s := e.Find(sha); s != nil {
@@ -170,7 +170,7 @@ func (s *Script) Command(keys, args [][]byte, readOnly bool) onekey.Command {
 		defer s.engine.endTurn()
 		r := &run{script: s, keys: keys, args: args, readOnly: readOnly, values: values, env: env}
 		r.loadTime()
-		undo := values.Mark(env.Recording)
+		undo := values.Mark(env)
 		reply, ok := r.execute()
 		if ok {
 			r.storeTime()

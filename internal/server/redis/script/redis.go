@@ -5,12 +5,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-const errArguments = "ERR wrong number or type of arguments"
+const (
+	errArguments = "ERR wrong number or type of arguments"
+	errReadOnly  = "ERR Write commands are not allowed from read-only scripts."
+)
 
 func redisLibrary() *lua.Table {
 	return lua.NewLibrary("redis", lua.Functions{
@@ -98,11 +103,21 @@ func (r *run) command(args [][]byte) onekey.Reply {
 	if len(args) == 1 && syntax.Is(args[0], "time") {
 		return r.timeReply()
 	}
+	if len(args) == 3 && syntax.Is(args[0], "publish") {
+		return r.publish(core.Publication{Channel: args[1], Data: args[2]})
+	}
 	c, line := r.parse(args)
 	if line != "" {
 		return onekey.Error(line)
 	}
 	return r.values.Run(&c, r.env)
+}
+
+func (r *run) publish(m core.Publication) onekey.Reply {
+	if r.readOnly {
+		return onekey.Error(errReadOnly)
+	}
+	return r.env.Effects.Publish(m)
 }
 
 // parse returns a command that the script may execute, or an error line.
@@ -111,17 +126,19 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	spec, ok := r.script.engine.commands[string(syntax.Lower(args[0], &memory))]
 	switch {
 	case !ok:
+		r.env.Effects.Refuse(strings.ToLower(string(syntax.Shorten(args[0]))), refusal.InScript)
 		return c, fmt.Sprintf("ERR Unknown Redis command called from script: '%s'; "+
-			"scripts have TIME and the commands for one string, set or hash", syntax.Shorten(args[0]))
+			"scripts have TIME, PUBLISH and the commands for strings, sets, sorted sets and hashes", syntax.Shorten(args[0]))
 	case !syntax.HasArity(args, spec.Arity):
 		return c, "ERR Wrong number of args calling Redis command from script"
 	}
 	switch c, line = spec.Parse(args); {
 	case line != "":
 	case r.isUndeclared(c.Key) || slices.ContainsFunc(c.Others, r.isUndeclared):
+		r.env.Effects.Refuse(spec.Name, refusal.UndeclaredKey)
 		line = "ERR a script can only use the keys in KEYS, because the node reads them before it runs the script"
 	case r.readOnly && !c.ReadOnly:
-		line = "ERR Write commands are not allowed from read-only scripts."
+		line = errReadOnly
 	case c.Versioned:
 		line = "ERR a key gets its version after the script has ended; send " + strings.ToUpper(spec.Name) + " after the script"
 	}

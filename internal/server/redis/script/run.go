@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
@@ -38,6 +39,9 @@ func (r *run) execute() (reply onekey.Reply, ok bool) {
 		raised := l.Try(func() { reply = r.toReply(l, l.Call(l.NewFunction(r.script.code)), 0) })
 		if ok = raised == nil; !ok {
 			reply = onekey.Error(fmt.Sprintf("%s script: %s, on %s.", explain(raised.Value), r.script.SHA, raised.Place()))
+			if r.script.failedForMissing(explain(raised.Value)) {
+				r.env.Effects.Refuse("eval", refusal.LuaLibrary)
+			}
 		}
 	})
 	if err != nil {

@@ -66,7 +66,7 @@ func TestLimits(t *testing.T) {
 		"string.format('%999999d', 1)":                                          "invalid format",
 		"redis.call('setrange', KEYS[1], 2^20, 'x')":                            "the value would have more than",
 		"return " + strings.Repeat("not ", 1000) + "1":                          "too many syntax levels",
-		"return '" + strings.Repeat("x", maxSourceBytes) + "'":                  "at most 65536 are allowed",
+		"return '" + strings.Repeat("x", MaxSourceBytes) + "'":                  "at most 65536 are allowed",
 	} {
 		if v, got := evaluate(e, begin+source); !strings.Contains(got, want) || v.Exists() {
 			t.Errorf("%.100s\ngot  %.200s, and the value %q\nwant %s", source, got, v.Data, want)

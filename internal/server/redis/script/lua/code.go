@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"slices"
 	"unique"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/parse"
@@ -16,6 +17,12 @@ type Code struct {
 	registers    int
 	params       int
 	isVararg     bool
+}
+
+// Uses reports whether the code calls or indexes a global variable or a field with a name. kind is "global" or "field".
+func (c *Code) Uses(kind, name string) bool {
+	return slices.Contains(c.origins, unique.Make(origin{kind, name})) ||
+		slices.ContainsFunc(c.functions, func(inner *Code) bool { return inner.Uses(kind, name) })
 }
 
 // operand is a register, a count or the index of an instruction. Where an instruction reads a value, ^i stands for the constant i.

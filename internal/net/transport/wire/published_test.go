@@ -1,0 +1,28 @@
+package wire
+
+import (
+	"testing"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+func TestLargestPublishedIsNotSplit(t *testing.T) {
+	m := &core.Published{Messages: []core.Publication{{Data: make([]byte, core.MaxPublishedBytes-core.PublicationBytes)}}}
+	if _, err := published(encodePublished(m)); err != nil || Size(&core.Envelope{Msg: m}) > MaxUnsplitBytes {
+		t.Errorf("it has %d bytes, and is decoded with the error %v", Size(&core.Envelope{Msg: m}), err)
+	}
+}
+
+func TestMalformedPublished(t *testing.T) {
+	for name, in := range map[string]*dynamov1.Published{
+		"no data":           {Messages: []byte("\x01a")},
+		"cut off":           {Messages: []byte("\x01a\x05b")},
+		"too many messages": {Messages: make([]byte, core.MaxPublishedBytes)},
+		"negative time":     {Quiet: 1 << 63},
+	} {
+		if _, err := published(in); err == nil {
+			t.Errorf("%s is accepted", name)
+		}
+	}
+}

@@ -1,0 +1,257 @@
+package redis
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
+
+// maxSeenTransactions limits the transactions that a Checker follows at a time. Clients that disconnect leave theirs open.
+const maxSeenTransactions = 10_000
+
+// Target is a database with its settings, and what it would refuse of an application's commands.
+type Target struct {
+	Database        uint8     `json:"database"` // 2 stands for 2 to 15
+	LocalConditions bool      `json:"local_conditions"`
+	Refused         []Finding `json:"refused"` // in the order of their first lines
+}
+
+// Finding counts the commands that a Target would refuse for one reason.
+type Finding struct {
+	Command   string `json:"command"`
+	Reason    string `json:"reason"`
+	Advice    string `json:"advice"`
+	Count     int    `json:"count"`
+	FirstLine int    `json:"first_line"`
+}
+
+// Usage is what an application does with one database of its Redis.
+type Usage struct {
+	Database        uint8    `json:"redis_database"`
+	Commands        int      `json:"commands"`
+	LargestArgument int      `json:"largest_argument_bytes"`
+	UnseenScripts   int      `json:"unseen_scripts"` // calls of EVALSHA whose source is not in the input
+	Targets         []Target `json:"targets"`
+}
+
+// Checker finds out what a node would refuse of the commands that a Redis has executed. It uses the tables of the server.
+type Checker struct {
+	catalogue    catalogue
+	scripts      *script.Engine
+	usages       map[uint8]*Usage
+	transactions map[string]*seenTransaction // by client
+	declared     [][]byte                    // KEYS of the latest script; nil: the latest command is no script
+}
+
+// seenTransaction describes the commands since a MULTI.
+type seenTransaction struct {
+	keys      map[uint64]bool // hashes, and at most one more than a transaction can have
+	databases map[uint8]bool  // of the keys
+	scripts   int
+	size      int64
+}
+
+// seenCommand is a command with all that a Checker knows about it for every target.
+type seenCommand struct {
+	*monitor.Command
+	name        string
+	keys        [][]byte
+	largest     int              // bytes of the largest argument
+	ofSource    refusal.Reason   // what is wrong with its script
+	transaction *seenTransaction // that it is a part of, or nil
+}
+
+// NewChecker returns a Checker that has seen no command.
+func NewChecker() *Checker {
+	k := &Checker{catalogue: newCatalogue(), usages: map[uint8]*Usage{}, transactions: map[string]*seenTransaction{}}
+	k.scripts = script.NewEngine(k.catalogue.specs)
+	return k
+}
+
+// Usages returns the results so far, by database.
+func (k *Checker) Usages() []*Usage {
+	return slices.SortedFunc(maps.Values(k.usages), func(a, b *Usage) int { return cmp.Compare(a.Database, b.Database) })
+}
+
+// Add judges the next command.
+func (k *Checker) Add(m *monitor.Command) {
+	u := k.usageOf(m.Database)
+	c := &seenCommand{Command: m, name: lowerName(m.Args[0]), largest: longest(m.Args)}
+	cmd := k.catalogue.guarded[c.name]
+	if cmd != nil {
+		if !syntax.HasArity(m.Args, cmd.arity) { // Redis does not show such commands, so the line is cut off
+			return
+		}
+		c.keys = slices.AppendSeq([][]byte{}, cmd.keysIn(m.Args))
+	}
+	u.Commands++
+	u.LargestArgument = max(u.LargestArgument, c.largest)
+	if !c.FromScript() {
+		k.declared = nil
+		if cmd != nil && cmd.flags&countsKeys != 0 {
+			k.declared = c.keys
+		}
+		c.ofSource, c.transaction = k.checkSource(c, u), k.follow(c)
+	}
+	for i := range u.Targets {
+		if name, why := k.judge(c, &u.Targets[i]); why != refusal.None {
+			u.Targets[i].add(k.catalogue.shownName(name), why.Info(), m.Line)
+		}
+	}
+}
+
+func longest(args [][]byte) (n int) {
+	for _, arg := range args {
+		n = max(n, len(arg))
+	}
+	return n
+}
+
+func (k *Checker) usageOf(database uint8) *Usage {
+	if k.usages[database] == nil {
+		none := []Finding{}
+		k.usages[database] = &Usage{Database: database, Targets: []Target{{0, false, none}, {0, true, none}, {1, false, none}, {2, false, none}}}
+	}
+	return k.usages[database]
+}
+
+func (t *Target) add(command string, why refusal.Info, line int) {
+	if i := slices.IndexFunc(t.Refused, func(f Finding) bool { return f.Command == command && f.Reason == why.Name }); i >= 0 {
+		t.Refused[i].Count++
+	} else {
+		t.Refused = append(t.Refused, Finding{Command: command, Reason: why.Name, Advice: why.Advice, Count: 1, FirstLine: line})
+	}
+}
+
+// checkSource compiles the script that a command loads or runs, and returns why it could not run.
+func (k *Checker) checkSource(c *seenCommand, u *Usage) refusal.Reason {
+	var s *script.Script
+	switch c.name {
+	case "script":
+		if len(c.Args) == 3 && syntax.Is(c.Args[1], "load") {
+			k.scripts.Load(c.Args[2]) // for EVALSHA
+		}
+	case "eval", "eval_ro":
+		s, _ = k.scripts.Load(c.Args[1]) // Redis refuses wrong syntax too
+	case "evalsha", "evalsha_ro":
+		if s = k.scripts.Find(lowerName(c.Args[1])); s == nil {
+			u.UnseenScripts++
+		}
+	}
+	if s != nil && len(s.Missing()) > 0 {
+		return refusal.LuaLibrary
+	}
+	return refusal.None
+}
+
+// follow returns the transaction that a command is a part of, after it has added the command.
+func (k *Checker) follow(c *seenCommand) *seenTransaction {
+	switch t := k.transactions[c.Client]; {
+	case c.name == "multi":
+		if len(k.transactions) == maxSeenTransactions {
+			clear(k.transactions)
+		}
+		k.transactions[c.Client] = &seenTransaction{keys: map[uint64]bool{}, databases: map[uint8]bool{}}
+	case slices.Contains([]string{"exec", "discard", "reset", "quit"}, c.name):
+		delete(k.transactions, c.Client)
+	case t != nil:
+		for _, key := range c.keys {
+			if t.databases[c.Database] = true; len(t.keys) <= core.MaxTransactionKeys {
+				t.keys[xxhash.Sum64(key)] = true
+			}
+		}
+		if k.declared != nil {
+			t.scripts++
+		}
+		t.size += sizeOf(c.Args)
+		return t
+	}
+	return nil
+}
+
+// judge returns why a target would refuse a command, and the name under which a node would count that.
+func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
+	cmd := k.catalogue.tableOf(t.Database, t.LocalConditions)[c.name]
+	hasConditions := t.Database != 0 || t.LocalConditions
+	switch sub := refusedSubcommand(c.name, c.Args); {
+	case c.FromScript() && !hasConditions: // the script itself is refused
+		return "", refusal.None
+	case c.FromScript():
+		return k.judgeInScript(c, t)
+	case cmd == nil, cmd.flags&refused != 0, c.name == "flushdb" && !canFlush(t.Database):
+		return c.name, k.catalogue.whyRefused(c.name)
+	case sub != "":
+		return sub, refusal.NoCommand
+	case c.name == "set" && !hasConditions && hasCondition(c.Args[3:]):
+		return c.name, refusal.NeedsConditions
+	case (c.name == "subscribe" || c.name == "psubscribe") && slices.ContainsFunc(c.Args[1:], isNotification):
+		return c.name, refusal.Notifications
+	case c.exceedsLimit(t):
+		return c.name, refusal.Limit
+	case c.ofSource != refusal.None:
+		return "eval", c.ofSource
+	case c.transaction != nil:
+		return k.judgeInTransaction(c, cmd, t)
+	}
+	return "", refusal.None
+}
+
+func (c *seenCommand) exceedsLimit(t *Target) bool {
+	mostBytes := id.MaxValueBytes
+	switch {
+	case c.name == "publish":
+		return len(c.Args[1]) > id.MaxKeyBytes || len(c.Args[2]) > onekey.MaxMessageBytes
+	case t.Database != 0:
+		mostBytes = core.MaxGuardedBytes
+	}
+	needsKeysTogether := slices.Contains([]string{"eval", "eval_ro", "evalsha", "evalsha_ro", "watch", "msetnx"}, c.name)
+	tooManyKeys := needsKeysTogether && len(c.keys) > core.MaxTransactionKeys
+	return tooManyKeys || c.largest > mostBytes || longest(c.keys) > id.MaxKeyBytes || hasTooLongScript(c.name, c.Args)
+}
+
+func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (string, refusal.Reason) {
+	switch seen := c.transaction; {
+	case cmd.flags&queues == 0:
+		return c.name, k.catalogue.whyNotQueued(c.name)
+	case len(c.keys) == 0:
+	case len(seen.databases) > 1:
+		return c.name, refusal.InTransaction
+	case t.Database == 0 && len(seen.keys) > 1:
+		return "multi", refusal.NeedsGuarded
+	case len(seen.keys) > core.MaxTransactionKeys, seen.size > maxTransactionBytes, seen.scripts > maxTransactionScripts:
+		return c.name, refusal.Limit
+	}
+	return "", refusal.None
+}
+
+func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reason) {
+	spec, known := k.catalogue.specs[c.name]
+	isUndeclared := func(key []byte) bool { return !onekey.Contains(k.declared, key) }
+	isFurther := func(key []byte) bool { return !bytes.Equal(key, k.declared[0]) }
+	switch {
+	case !known && c.name != "time" && c.name != "publish":
+		return c.name, refusal.InScript
+	case c.exceedsLimit(t):
+		return c.name, refusal.Limit
+	case k.declared == nil: // the input begins within the script
+	case slices.ContainsFunc(c.keys, isUndeclared):
+		return c.name, refusal.UndeclaredKey
+	case t.Database != 0 || spec.Access&onekey.Writes == 0:
+	case slices.ContainsFunc(c.keys, isFurther):
+		return "eval", refusal.NeedsGuarded
+	default:
+		return c.name, spec.RefusalInDatabase0()
+	}
+	return "", refusal.None
+}

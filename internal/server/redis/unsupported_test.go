@@ -1,0 +1,147 @@
+package redis_test
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/server/redis"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+)
+
+// wantInPage waits until a page of a node has some texts, and returns it.
+func wantInPage(t *testing.T, n *dynamo.Node, path string, texts ...string) (page string) {
+	t.Helper()
+	eventually.Succeeds(t, path+" has the texts", func() error {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+path, nil)
+		if err != nil {
+			return err
+		}
+		request.Close = true
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = response.Body.Close() }()
+		body, err := io.ReadAll(response.Body)
+		page = string(body)
+		for _, text := range texts {
+			if !strings.Contains(page, text) {
+				return fmt.Errorf("%s is not in %.3000s", text, page)
+			}
+		}
+		return err
+	})
+	return page
+}
+
+func TestOperatorSeesRefusals(t *testing.T) {
+	long.Only(t)
+	nodes := startCluster(t)
+	var c *client
+	for _, n := range nodes[1:] {
+		c = connectGuarded(t, n)
+		c.play([]step{{"FLUSHDB", "-ERR …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('del', 'private') return 1" 1 k`, ":1"}})
+	}
+	pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
+		wantInPage(t, nodes[0], "/v1/overview", "the Redis command DEL was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
+		wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="DEL",helps="nothing",reason="undeclared_key"} 1`)
+	if strings.Contains(strings.ToLower(pages), "private") {
+		t.Error("a text of the client is shown")
+	}
+}
+
+// refusalCases has commands, and what is counted for them in database 0, with local conditions, in database 1 and in database 2. The last
+// entry also stands for the following ones. "lua" begins a command of the script before it.
+func refusalCases() map[string][]string {
+	const noScripts = "EVAL needs_conditions"
+	return map[string][]string{
+		"GET a; MULTI; INCR a; PUBLISH a b; EXEC":                        {""},
+		"CLIENT MAINT_NOTIFICATIONS on; CLUSTER INFO; SET a; INCRBY a x": {""},
+		"SET a 1 NX":                  {"SET needs_conditions", ""},
+		"ZADD z 1 a":                  {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", ""},
+		"FLUSHDB":                     {"FLUSHDB flush", "FLUSHDB flush", "FLUSHDB flush", ""},
+		"MULTI; lpush a b; EXEC":      {"LPUSH no_command"},
+		"JSON.SET a":                  {"JSON.* no_command"},
+		"private":                     {"other no_command"},
+		"CLIENT TRACKING on":          {"CLIENT TRACKING no_command"},
+		"PSUBSCRIBE __keyspace@0__:*": {"PSUBSCRIBE notifications"},
+		"MULTI; KEYS *; EXEC":         {"KEYS in_transaction"},
+		"MULTI; GET a; GET b; EXEC":   {"MULTI needs_guarded_keys", "MULTI needs_guarded_keys", ""},
+		"MULTI; RENAME a b; EXEC":     {"RENAME needs_guarded_keys", "RENAME needs_guarded_keys", ""},
+
+		"EVAL redis.pcall('get','b') 2 a b; lua get b": {noScripts, ""},
+		"EVAL redis.pcall('del','b') 2 a b; lua del b": {noScripts, "EVAL needs_guarded_keys", ""},
+		"EVAL redis.pcall('del','b') 1 a; lua del b":   {noScripts, "DEL undeclared_key"},
+		"EVAL redis.pcall('spop','s') 1 s; lua spop s": {noScripts, "SPOP needs_guarded_keys", ""},
+		"EVAL redis.pcall('keys','*') 0; lua keys *":   {noScripts, "KEYS in_script"},
+		"EVAL cmsgpack.pack(1) 0":                      {noScripts, "EVAL lua_library"},
+		"EVAL redis.setresp(3) 0":                      {noScripts, "EVAL lua_library"},
+
+		"EVAL return 129" + strings.Repeat(" a", 129): {noScripts, "EVAL limit"},
+		"EVAL " + strings.Repeat("-", 65<<10) + " 0":  {noScripts, "EVAL limit"},
+		"PUBLISH " + strings.Repeat("c", 2049) + " a": {"PUBLISH limit"},
+	}
+}
+
+// counted returns the refusals that a node has counted during a call of f.
+func counted(n *dynamo.Node, f func()) string {
+	counts := map[string]uint64{}
+	for _, r := range n.Status().RedisRefusals {
+		counts[r.Command+" "+r.Reason] -= r.Count
+	}
+	f()
+	for _, r := range n.Status().RedisRefusals {
+		counts[r.Command+" "+r.Reason] += r.Count
+	}
+	var all []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, slices.Repeat([]string{kind}, int(counts[kind]))...)
+	}
+	return strings.Join(all, ", ")
+}
+
+// predict returns what dynamo check-redis says about commands.
+func predict(commands string) []redis.Target {
+	checker := redis.NewChecker()
+	for command := range strings.SplitSeq(commands, "; ") {
+		var m monitor.Command
+		if rest, ok := strings.CutPrefix(command, "lua "); ok {
+			m.Client, command = "lua", rest
+		}
+		for word := range strings.FieldsSeq(command) {
+			m.Args = append(m.Args, []byte(word))
+		}
+		checker.Add(&m)
+	}
+	return checker.Usages()[0].Targets
+}
+
+func TestNodeAndCheckerCountTheSame(t *testing.T) {
+	nodes := map[bool]*dynamo.Node{false: startNode(t, nil), true: startNode(t, localConditions)}
+	clients := map[bool]*client{false: connect(t, nodes[false].Addr()), true: connect(t, nodes[true].Addr())}
+	for commands, wanted := range refusalCases() {
+		for i, target := range predict(commands) {
+			sent, _, _ := strings.Cut(fmt.Sprint("SELECT ", target.Database, "; ", commands), "; lua ")
+			got := counted(nodes[target.LocalConditions], func() {
+				for command := range strings.SplitSeq(sent, "; ") {
+					clients[target.LocalConditions].do(strings.Fields(command)...)
+				}
+			})
+			var predicted []string
+			for _, f := range target.Refused {
+				predicted = append(predicted, f.Command+" "+f.Reason)
+			}
+			if want := wanted[min(i, len(wanted)-1)]; got != want || strings.Join(predicted, ", ") != want {
+				t.Errorf("%.80s at target %d: the node counts %q, and the checker %q; want %q", commands, i, got, predicted, want)
+			}
+		}
+	}
+}
