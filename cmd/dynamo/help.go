@@ -62,7 +62,7 @@ func groups() []group {
 		{"Check and change the cluster", []string{"status", "explain", "layout", "leave", "replace", "remove"}},
 		{"Work on a stopped node", []string{"doctor", "salvage", "migrate"}},
 		{"Set up access", []string{"cert", "user", "profile"}},
-		{"Plan and measure", []string{"size", "bench"}},
+		{"Plan and measure", []string{"size", "check-redis", "bench"}},
 		{"About this program", []string{"help", "exit-codes", "version", "completion"}},
 	}
 }

@@ -14,6 +14,7 @@ const (
 	ExitOK          = 0
 	ExitNotFound    = 1
 	ExitDamaged     = 1
+	ExitRefused     = 1
 	ExitUsage       = 2
 	ExitSiblings    = 3
 	ExitNotDone     = 4
@@ -30,7 +31,7 @@ const (
 const ExitCodes = `  0  Success.
   1  get: the key is not found. doctor: something is damaged. backup --check,
      restore: a part of the backup is damaged. counter, set, map, ttl: the key,
-     member or field is not found.
+     member or field is not found. check-redis: commands would be refused.
   2  The command or the request is invalid: a flag, a configuration, a key, a
      context, or a value that is too large. doctor: the check failed.
   3  get: the key has several siblings. They are on standard output as JSON.
