@@ -470,3 +470,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its file of users, so removed users keep their access."
           runbook_url: docs/runbook.md#dynamousersfile
+      - alert: DynamoRedisRefused
+        expr: >-
+          count by (job, command, reason, helps) (increase(dynamo_redis_refused_total[1h]) > 0
+          or dynamo_redis_refused_total > 0 unless dynamo_redis_refused_total == dynamo_redis_refused_total offset 1h)
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Redis command {{ $labels.command }} is refused ({{ $labels.reason }}). What helps: {{ $labels.helps }}."
+          runbook_url: docs/runbook.md#dynamoredisrefused

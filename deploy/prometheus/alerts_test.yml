@@ -334,3 +334,14 @@ tests:
     promql_expr_test:
       - {expr: 'count by (instance) (ALERTS{alertname="DynamoPartitionsIncomplete"})', eval_time: 2m, exp_samples: [{labels: '{instance="n1"}', value: 1}]}
       - {expr: 'count(ALERTS{alertname="DynamoPartitionsIncomplete"})', eval_time: 80m, exp_samples: []}
+
+  - name: a single refused command of Redis fires for an hour, although its series begins with it
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_redis_refused_total{instance="n1",command="FLUSHDB",reason="flush",helps="database"}', values: "_x70 1x90 2x10"}
+      - {series: 'dynamo_redis_refused_total{instance="n2",command="other",reason="no_command",helps="nothing"}', values: "0x170"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 60m, exp_samples: []}
+      - {expr: 'count by (command) (ALERTS{alertname="DynamoRedisRefused"})', eval_time: 72m, exp_samples: [{labels: '{command="FLUSHDB"}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 140m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 165m, exp_samples: [{labels: "{}", value: 1}]}
