@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	errSecondKey = "ERR a transaction can have only one key: database 0 cannot change two keys in one step; " + useGuarded +
+	errSecondKey = "ERR a transaction can have only one key: in database 0, two keys cannot be used in one step; " + useGuarded +
 		", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
 	errSecondDatabase = "ERR the keys of a transaction and of its WATCH must be in one database"
 )
