@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -67,7 +68,11 @@ func (c formatChecker) checkReads(p *process, f core.Format, what any) {
 func formatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
-		return core.FormatGuarded
+		return guardedFormatOf(m)
+	case *core.Forwarded:
+		if m.Result.Found != nil && m.Result.Found.At != 0 {
+			return core.FormatTransactions
+		}
 	case *core.Forward:
 		if m.Update.IsTransaction() {
 			return core.FormatRounds
@@ -103,4 +108,19 @@ func formatOf(m core.Message) core.Format {
 		return core.FormatRounds
 	}
 	return 0
+}
+
+// guardedFormatOf is formatOf for a request about guarded keys.
+func guardedFormatOf(m core.Message) core.Format {
+	switch m := m.(type) {
+	case *core.Propose:
+		if m.Step != nil || m.Write != nil && m.Write.Value.Time != 0 {
+			return core.FormatTransactions
+		}
+	case *core.Accept:
+		if guarded.NeedsTransactions(m.State) {
+			return core.FormatTransactions
+		}
+	}
+	return core.FormatGuarded
 }

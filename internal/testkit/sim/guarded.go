@@ -304,6 +304,9 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 	switch m := e.Msg.(type) {
 	case *core.Propose:
 		g.countProposal(e, m, -1)
+		if m.Step.Is(core.DecideStep) {
+			g.stats.Redis.Decisions++
+		}
 	case *core.Accept:
 		g.noteAccept(m)
 	case *core.Accepted:

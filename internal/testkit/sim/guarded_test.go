@@ -21,6 +21,7 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"refusals": s.Refused, "conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
 		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,
+		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
 	} {
 		if n == 0 {
 			t.Errorf("guarded keys had no %s", what)

@@ -13,12 +13,18 @@ type RedisStats struct {
 	Aborted          uint64 // transactions whose watched key had changed
 	Shared           uint64 // requests that have ended several commands
 	Retries          uint64 // writes after a loss
+
+	// These count transactions across keys, and their steps.
+	Across, AcrossUnknown, AcrossFailed uint64
+	Reservations                        uint64
+	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
 }
 
 // String lists the counts.
 func (s *RedisStats) String() string {
-	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss",
-		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries)
+	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
+		"across keys %d replies, %d unknown, %d failed, %d reservations, %d decisions",
+		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.AcrossUnknown, s.AcrossFailed, s.Reservations, s.Decisions)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

@@ -15,7 +15,7 @@ import (
 )
 
 // Clients of Redis use guarded keys of their own. The shipped code executes their commands: packages onekey and script, and
-// a batch.Queue for each process and key. redis_model.go judges the replies.
+// a batch.Queue or batch.Across for each process and set of keys. redis_model.go judges the replies.
 
 const (
 	// redisPause is the longest time between two groups of clients. Those of a group use one key, each for redisActions on
@@ -25,7 +25,8 @@ const (
 	redisThinkTime = 100 * time.Millisecond
 
 	// redisWakeTime is how late the goroutine of a key may get a result. Writes at other nodes can be decided meanwhile.
-	redisWakeTime = 100 * time.Millisecond
+	redisWakeTime  = 100 * time.Millisecond
+	redisStallTime = 1500 * time.Millisecond
 
 	// These limits keep the search for an order short. At most maxRedisClients use a key at a time. They go on with a new
 	// key after maxRedisUnknown unknown outcomes, or when the model has no bit for a further WATCH.
@@ -40,6 +41,9 @@ const (
 	renewScript   = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0"
 )
 
+// unlessScript writes one key unless another one exists, which it only reads. It also stores its time.
+const unlessScript = "if redis.call('exists', KEYS[2]) == 1 then return 0 end redis.call('time') redis.call('set', KEYS[1], ARGV[1]) return 1"
+
 // redisRun is the state of the clients of Redis in a run.
 type redisRun struct {
 	w        *world
@@ -49,29 +53,61 @@ type redisRun struct {
 	commands onekey.Table
 	scripts  *script.Engine
 
-	keys      [2]*redisKey // in use
+	keys      [4]*redisKey // in use; every second one has several members
 	all       []*redisKey
-	queues    map[redisQueueName]*batch.Queue // those with jobs, and those of processes that have crashed
-	serial    int                             // makes values unique
+	queues    map[redisQueueName]redisQueue // those with jobs, and those of processes that have crashed
+	serial    int                           // makes values unique
 	busyUntil time.Duration
 	working   bool
 }
 
 type redisQueueName struct {
-	p   *process
-	gen uint32
-	key *redisKey
+	p    *process
+	gen  uint32
+	keys string
 }
 
-// redisKey is a key with its history.
+// redisQueue is a batch.Across or a singleQueue.
+type redisQueue interface {
+	Add(jobs ...*batch.Job)
+	Len() int
+	Next(clock func() core.Now) ([]*core.Request, time.Duration)
+	Finish(now core.Now, results []core.Result) time.Duration
+}
+
+// singleQueue gives a batch.Queue the methods of a batch.Across.
+type singleQueue struct{ *batch.Queue }
+
+func (q singleQueue) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
+	if request, timeout := q.Queue.Next(clock); request != nil {
+		return []*core.Request{request}, timeout
+	}
+	return nil, 0
+}
+
+func (q singleQueue) Finish(now core.Now, results []core.Result) time.Duration {
+	return q.Queue.Finish(now, results[0])
+}
+
+// redisKey is a key with its history, or several keys that transactions use together: its members.
 type redisKey struct {
-	name   string
-	kind   redisKind // for which most of its commands are
-	latest string    // the value of the latest SET
-	calls  []*redisCall
+	name    string
+	members int
+	kind    redisKind // for which most of its commands are
+	latest  string    // the value of the latest SET
+	calls   []*redisCall
 
 	clients, unknown, watches int
 	retiredAt                 time.Duration // see guardedKey
+}
+
+func (k *redisKey) member(i int) []byte { return fmt.Appendf(nil, "%s.%d", k.name, i) }
+
+// redisCommand is a command for a member of a redisKey.
+type redisCommand struct {
+	words []string // without keys
+	on    int
+	other int // the second key of rename, msetnx and unless, which runs unlessScript; otherwise the same as on
 }
 
 func (k *redisKey) isUsedUp() bool {
@@ -80,9 +116,10 @@ func (k *redisKey) isUsedUp() bool {
 
 // redisCall is a command or a transaction of a client.
 type redisCall struct {
-	commands [][]string // without their key; none: the call is a WATCH
+	commands []redisCommand // none: the call is a WATCH
 	multi    bool
 	watch    uint64            // the bit of a WATCH in the model, also for its transaction; 0: there is none
+	watchOn  int               // the member of that WATCH
 	watched  core.GuardedValue // what that WATCH has read
 
 	began, ended time.Duration // ended is 0 while the client waits
@@ -102,7 +139,7 @@ func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
 	commands := onekey.NewTable()
 	return &redisRun{
 		w: w, send: send, rng: core.Stream(w.plan.Seed, "sim/guarded/redis"), stats: stats,
-		commands: commands, scripts: script.NewEngine(commands), queues: map[redisQueueName]*batch.Queue{},
+		commands: commands, scripts: script.NewEngine(commands), queues: map[redisQueueName]redisQueue{},
 	}
 }
 
@@ -156,6 +193,7 @@ func (r *redisRun) chooseKey() *redisKey {
 	i := r.rng.IntN(len(r.keys))
 	if k := r.keys[i]; k == nil || k.isUsedUp() {
 		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet)}
+		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
 		r.all = append(r.all, r.keys[i])
 	}
 	return r.keys[i]
@@ -164,15 +202,15 @@ func (r *redisRun) chooseKey() *redisKey {
 // act sends a command, a transaction, or a WATCH and then a transaction.
 func (r *redisRun) act(k *redisKey, p *process, done func()) {
 	n := r.rng.IntN(10)
-	call := &redisCall{commands: [][]string{r.drawCommand(k)}, multi: n < 2}
-	for call.multi && r.rng.IntN(2) == 0 {
+	call := &redisCall{commands: []redisCommand{r.drawCommand(k)}, multi: n < 2*k.members, watchOn: r.rng.IntN(k.members)}
+	for call.multi && r.rng.IntN(1+k.members) > 0 {
 		call.commands = append(call.commands, r.drawCommand(k))
 	}
 	if n > 0 {
 		r.begin(k, p, call, done)
 		return
 	}
-	watch := &redisCall{watch: 1 << k.watches}
+	watch := &redisCall{watch: 1 << k.watches, watchOn: call.watchOn}
 	k.watches++
 	r.begin(k, p, watch, func() {
 		if call.watch, call.watched = watch.watch, watch.watched; watch.outcome == redisReplied {
@@ -183,8 +221,19 @@ func (r *redisRun) act(k *redisKey, p *process, done func()) {
 	})
 }
 
-// drawCommand returns a command without its key.
-func (r *redisRun) drawCommand(k *redisKey) []string {
+// drawCommand returns a command for one or two members.
+func (r *redisRun) drawCommand(k *redisKey) redisCommand {
+	on, other := r.rng.IntN(k.members), r.rng.IntN(k.members)
+	if on == other || r.rng.IntN(2) == 0 {
+		return redisCommand{r.drawWords(k), on, on}
+	}
+	r.serial++
+	value := strconv.Itoa(1000 * r.serial)
+	return redisCommand{pick(r.rng, []string{"rename"}, []string{"msetnx", value}, []string{"unless", value}), on, other}
+}
+
+// drawWords returns a command for one key, without that key.
+func (r *redisRun) drawWords(k *redisKey) []string {
 	rng := r.rng
 	r.serial++
 	value, field := strconv.Itoa(1000*r.serial), strconv.Itoa(rng.IntN(redisFields))
@@ -212,20 +261,10 @@ func (r *redisRun) drawCommand(k *redisKey) []string {
 
 // parse returns what the server for Redis makes of a call.
 func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
-	key := []byte(k.name)
+	key := k.member(call.watchOn)
 	var commands []onekey.Command
-	for _, words := range call.commands {
-		args := [][]byte{[]byte(words[0]), key}
-		for _, word := range words[1:] {
-			args = append(args, []byte(word))
-		}
-		if words[0] == "eval" {
-			s, _ := r.scripts.Load(args[2])
-			commands = append(commands, s.Command([][]byte{key}, args[3:], false))
-		} else {
-			c, _ := r.commands[words[0]].Parse(args)
-			commands = append(commands, c)
-		}
+	for _, c := range call.commands {
+		commands = append(commands, r.parseCommand(k, c))
 	}
 	switch {
 	case len(commands) == 0:
@@ -238,6 +277,28 @@ func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
 	return commands[0]
 }
 
+func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
+	key, other := k.member(c.on), k.member(c.other)
+	args := [][]byte{[]byte(c.words[0]), key}
+	for _, word := range c.words[1:] {
+		args = append(args, []byte(word))
+	}
+	switch c.words[0] {
+	case "eval":
+		s, _ := r.scripts.Load(args[2])
+		return s.Command([][]byte{key}, args[3:], false)
+	case "unless":
+		s, _ := r.scripts.Load([]byte(unlessScript))
+		return s.Command([][]byte{key, other}, args[2:], false)
+	case "rename":
+		args = append(args, other)
+	case "msetnx":
+		args = append(args, other, args[2])
+	}
+	parsed, _ := r.commands[c.words[0]].Parse(args)
+	return parsed
+}
+
 // begin sends a call to a node, and calls done when its client has a reply or gives up.
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
@@ -246,13 +307,16 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
 			r.finish(k, call, job.ReadOnly, &result)
+			if len(job.Others) > 0 {
+				r.countAcross(call.outcome)
+			}
 			done()
 		}
 	}
 	job.Done = func(result batch.Result) {
 		w.queue.push(w.now+drawTime(r.rng, 2*w.plan.Latency), func() { finish(result) })
 	}
-	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(k, p, job) })
+	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(p, job) })
 	w.queue.push(w.now+longestRequest, func() {
 		finish(batch.Result{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}})
 	})
@@ -277,35 +341,51 @@ func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *b
 	r.w.trace.printf(r.w.now, "a client of Redis has %v for %s: %v", result.Code, k.name, call)
 }
 
-// add gives a job to the queue of its key in a process, as batch.Runner does.
-func (r *redisRun) add(k *redisKey, p *process, job *batch.Job) {
+func (r *redisRun) countAcross(o redisOutcome) {
+	switch o {
+	case redisUnknown:
+		r.stats.AcrossUnknown++
+	case redisFailed:
+		r.stats.AcrossFailed++
+	case redisReplied:
+		r.stats.Across++
+	}
+}
+
+// add gives a job to the queue of its keys in a process, as batch.Runner does.
+func (r *redisRun) add(p *process, job *batch.Job) {
 	if !p.up { // the connection is refused
 		job.Done(batch.Result{Result: core.NotExecuted(core.CodeStopped)})
 		return
 	}
 	job.Arrived = r.w.mono(p)
-	name := redisQueueName{p, p.gen, k}
+	name := redisQueueName{p, p.gen, fmt.Sprintf("%s", job.SortedKeys())}
 	if q := r.queues[name]; q != nil {
 		q.Add(job)
 		return
 	}
-	q := batch.NewQueue(batch.Limits{Timeout: defaultRequest, MaxBytes: core.MaxGuardedBytes}, core.DefaultDatabase, core.NewKey(k.name), r.rng)
+	q := r.newQueue(job)
 	r.queues[name] = q
 	q.Add(job)
 	r.step(name, q)
 }
 
-// step executes the next request of a queue, and goes on until the queue is empty or its process crashes.
-func (r *redisRun) step(name redisQueueName, q *batch.Queue) {
+func (r *redisRun) newQueue(job *batch.Job) redisQueue {
+	limits := batch.Limits{Timeout: defaultRequest, MaxBytes: core.MaxGuardedBytes}
+	if len(job.Others) > 0 {
+		return batch.NewAcross(limits, core.DefaultDatabase, job.SortedKeys(), r.rng)
+	}
+	return singleQueue{batch.NewQueue(limits, core.DefaultDatabase, core.NewKey(job.Key), r.rng)}
+}
+
+// step executes the next requests of a queue, and goes on until the queue is empty or its process crashes.
+func (r *redisRun) step(name redisQueueName, q redisQueue) {
 	w, p := r.w, name.p
 	clock := func() core.Now { return core.Now{Mono: w.mono(p), Wall: w.wall(p)} }
-	request, timeout := q.Next(clock)
-	if request == nil {
+	requests, timeout := q.Next(clock)
+	if len(requests) == 0 {
 		delete(r.queues, name)
 		return
-	}
-	if request.Guarded.Write.Losses > 0 {
-		r.stats.Retries++
 	}
 	after := func(d time.Duration, do func()) {
 		w.arriveAt(p, w.now+d, func() {
@@ -314,10 +394,10 @@ func (r *redisRun) step(name redisQueueName, q *batch.Queue) {
 			}
 		})
 	}
-	r.send(p, request, timeout, func(result core.Result) {
-		after(drawTime(r.rng, pick(r.rng, 0, 0, 0, redisWakeTime)), func() {
+	r.sendAll(p, requests, timeout, func(results []core.Result) {
+		after(r.drawWakeTime(requests[0]), func() {
 			jobs := q.Len()
-			after(q.Finish(clock(), result), func() { r.step(name, q) })
+			after(q.Finish(clock(), results), func() { r.step(name, q) })
 			if jobs-q.Len() > 1 {
 				r.stats.Shared++
 			}
@@ -325,12 +405,41 @@ func (r *redisRun) step(name redisQueueName, q *batch.Queue) {
 	})
 }
 
+// drawWakeTime returns how late a queue gets a result. Some transactions are so slow that others abort or complete them.
+func (r *redisRun) drawWakeTime(q *core.Request) time.Duration {
+	if q.Guarded.Step != nil && r.rng.IntN(40) == 0 {
+		return drawTime(r.rng, redisStallTime)
+	}
+	return drawTime(r.rng, pick(r.rng, 0, 0, 0, redisWakeTime))
+}
+
+// sendAll sends requests at the same time, and calls done with all their results.
+func (r *redisRun) sendAll(p *process, requests []*core.Request, timeout time.Duration, done func([]core.Result)) {
+	results, open := make([]core.Result, len(requests)), len(requests)
+	for i, q := range requests {
+		if q.Guarded.Write.Losses > 0 {
+			r.stats.Retries++
+		}
+		if q.Guarded.Step != nil && q.Guarded.Step.Losses > 0 {
+			r.stats.Reservations++
+		}
+		r.send(p, q, timeout, func(result core.Result) {
+			results[i] = result
+			if open--; open == 0 {
+				done(results)
+			}
+		})
+	}
+}
+
 // checkEnd reads and deletes all keys when the cluster has healed, and judges their histories.
 func (r *redisRun) checkEnd() {
 	for _, k := range r.all {
-		// SET makes DEL write also if the key is missing, so that no owner keeps a value that was never decided.
-		if !r.mustSucceed(k, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, [][]string{{"del"}}) {
-			return
+		for i := range k.members {
+			// SET makes DEL write also if the key is missing, so that no owner keeps a value that was never decided.
+			if !r.mustSucceed(k, i, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, i, [][]string{{"del"}}) {
+				return
+			}
 		}
 		if err := k.judge(); err != nil {
 			r.w.fail("redis", "%v", err)
@@ -338,11 +447,14 @@ func (r *redisRun) checkEnd() {
 	}
 }
 
-// mustSucceed sends a transaction, and reports whether one of some tries has succeeded.
-func (r *redisRun) mustSucceed(k *redisKey, commands [][]string) bool {
+// mustSucceed sends a transaction for a member, and reports whether one of some tries has succeeded.
+func (r *redisRun) mustSucceed(k *redisKey, member int, commands [][]string) bool {
 	w := r.w
 	for range 5 {
-		call := &redisCall{commands: commands, multi: true}
+		call := &redisCall{multi: true}
+		for _, words := range commands {
+			call.commands = append(call.commands, redisCommand{words, member, member})
+		}
 		r.begin(k, w.load.chooseNode(&client{rng: r.rng}), call, func() {})
 		for call.ended == 0 && !w.aborted {
 			w.runUntil(w.now + 50*time.Millisecond)

@@ -19,6 +19,9 @@ import (
 // redisFields is the number of fields that a hash or set can have. Their names are "0", "1" and so on.
 const redisFields = 2
 
+// redisMembers is the highest number of members of a redisKey.
+const redisMembers = 4
+
 type redisKind uint8
 
 const (
@@ -34,24 +37,31 @@ const (
 	redisWrongType = "WRONGTYPE"
 )
 
-// redisModel is a key of a Redis that executes one command at a time. It shares no code with the product.
+// redisStore is a Redis that executes one call at a time. It shares no code with the product.
+type redisStore struct {
+	keys      [redisMembers]redisModel
+	notBefore time.Duration // no further call takes effect earlier, because a value has expired; 0: no limit
+}
+
+// redisModel is a key of a redisStore.
 type redisModel struct {
 	redisValue
-	notBefore time.Duration // no further call takes effect earlier, because a value has expired; 0: no limit
 	// These have a bit for each WATCH whose transaction has not come yet.
 	unchanged uint64 // it has found the present value
 	missing   uint64 // it has found no value, and does not notice one that is gone again
 }
 
 type redisValue struct {
-	kind   redisKind
-	text   string
-	fields [redisFields]string // empty: missing
-	lasts  time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
+	kind     redisKind
+	text     string
+	fields   [redisFields]string // empty: missing
+	lasts    time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
+	reported time.Duration       // it also lasts until then, because PTTL has said so
 }
 
 // judge checks that the model can give the replies of a key, if each call takes effect at one moment while its client
-// waits. A call with an unknown outcome takes effect at any later moment, which can be after all others.
+// waits. A call with an unknown outcome takes effect at any later moment, which can be after all others. For
+// several members, that is strict serializability.
 func (k *redisKey) judge() error {
 	var history []porcupine.Operation
 	for _, c := range k.calls {
@@ -65,7 +75,7 @@ func (k *redisKey) judge() error {
 	}
 	steps, furthest := 0, &redisCall{}
 	model := porcupine.NondeterministicModel{
-		Init: func() []any { return []any{redisModel{}} },
+		Init: func() []any { return []any{redisStore{}} },
 		Step: func(state, input, _ any) []any {
 			call := input.(*redisCall)
 			if steps++; steps > maxJudgeSteps {
@@ -74,7 +84,7 @@ func (k *redisKey) judge() error {
 			if call.began > furthest.began {
 				furthest = call
 			}
-			return state.(redisModel).next(call)
+			return state.(redisStore).next(call)
 		},
 	}
 	if !porcupine.CheckOperations(model.ToModel(), history) {
@@ -88,13 +98,24 @@ func (c *redisCall) String() string {
 	return fmt.Sprintf("%v with the watch %#x at %.6f s, and the replies %q", c.commands, c.watch, c.began.Seconds(), c.replies)
 }
 
-// next returns the states that a call can leave: the value may have expired before it, or not.
-func (m redisModel) next(call *redisCall) (states []any) {
-	before := []redisModel{m}
-	if m.lasts != 0 {
-		m.notBefore = max(m.notBefore, m.lasts)
-		m.remove()
-		before = append(before, m)
+// uses reports whether a call depends on a member.
+func (c *redisCall) uses(member int) bool {
+	return c.watch != 0 && c.watchOn == member ||
+		slices.ContainsFunc(c.commands, func(command redisCommand) bool { return command.on == member || command.other == member })
+}
+
+// next returns the states that a call can leave: each of its values may have expired before it, or not.
+func (s redisStore) next(call *redisCall) (states []any) {
+	before := []redisStore{s}
+	for i, m := range s.keys {
+		if m.lasts == 0 || !call.uses(i) {
+			continue
+		}
+		for _, expired := range before {
+			expired.notBefore = max(expired.notBefore, m.lasts, m.reported)
+			expired.keys[i].remove()
+			before = append(before, expired)
+		}
 	}
 	for _, s := range before {
 		if s.notBefore <= call.began {
@@ -111,7 +132,8 @@ func (m redisModel) next(call *redisCall) (states []any) {
 }
 
 // call executes a call, and returns its replies.
-func (m *redisModel) call(c *redisCall) (replies []string) {
+func (s *redisStore) call(c *redisCall) (replies []string) {
+	m := &s.keys[c.watchOn]
 	exists := m.kind != redisMissing
 	switch {
 	case len(c.commands) == 0 && exists:
@@ -125,16 +147,38 @@ func (m *redisModel) call(c *redisCall) (replies []string) {
 	if m.unchanged, m.missing = m.unchanged&^c.watch, m.missing&^c.watch; aborts {
 		return nil
 	}
-	for i, words := range c.commands {
-		if words[0] == "pttl" && m.lasts != 0 && c.outcome == redisReplied && i < len(c.replies) {
+	for i, command := range c.commands {
+		switch m, words := &s.keys[command.on], command.words; {
+		case command.other != command.on:
+			replies = append(replies, m.executeWith(&s.keys[command.other], words))
+		case words[0] == "pttl" && m.lasts != 0 && c.outcome == redisReplied && i < len(c.replies):
 			left := max(0, milliseconds(c.replies[i])) // any time is right, if the value then lasts so long
-			m.lasts = max(m.lasts, c.began+left)
+			m.reported = max(m.reported, c.began+left)
 			replies = append(replies, fmt.Sprint(left.Milliseconds()))
-		} else {
+		default:
 			replies = append(replies, m.execute(words[0], words[1:], c.began))
 		}
 	}
 	return replies
+}
+
+// executeWith executes a command that has a second key.
+func (m *redisModel) executeWith(other *redisModel, words []string) string {
+	switch exists := m.kind != redisMissing; {
+	case words[0] == "rename" && !exists:
+		return "ERR"
+	case words[0] == "rename":
+		other.redisValue, other.unchanged = m.redisValue, 0
+		other.reported = 0 // PTTL has said nothing about this key
+		m.remove()
+		return "OK"
+	case other.kind != redisMissing, words[0] == "msetnx" && exists:
+		return "0"
+	case words[0] == "msetnx":
+		other.set(words[1], nil, 0)
+	}
+	m.set(words[1], nil, 0)
+	return "1"
 }
 
 // execute executes a command that its client has sent at a time.
@@ -146,13 +190,13 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return truth(exists)
 	case "pexpire":
 		if exists {
-			m.lasts, m.unchanged = sent+milliseconds(args[0]), 0
+			m.lasts, m.reported, m.unchanged = sent+milliseconds(args[0]), 0, 0
 		}
 		return truth(exists)
 	case "persist":
 		had := m.lasts != 0
 		if had {
-			m.lasts, m.unchanged = 0, 0
+			m.lasts, m.reported, m.unchanged = 0, 0, 0
 		}
 		return truth(had)
 	case "pttl": // of a key without a TTL
@@ -179,7 +223,7 @@ func (m *redisModel) set(value string, options []string, sent time.Duration) str
 	if exists := m.kind != redisMissing; exists && !has("nx") || !exists && !has("xx") {
 		v := redisValue{kind: redisString, text: value}
 		if has("keepttl") {
-			v.lasts = m.lasts
+			v.lasts, v.reported = m.lasts, m.reported
 		} else if has("px") {
 			v.lasts = sent + milliseconds(options[slices.Index(options, "px")+1])
 		}

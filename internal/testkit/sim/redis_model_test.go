@@ -35,6 +35,13 @@ func TestRedisModel(t *testing.T) {
 		"incr: 1, watch: OK, incr: 2, exec incr: 3":       false,
 		"incr: 1, watch: OK, incr: 2, exec incr: aborted": true,
 		"watch: OK, incr: 1, del: 1, exec incr: 1":        true,
+
+		"msetnx 1: ?, get: 1, second get: 1":             true,
+		"msetnx 1: ?, get: nil, second get: 1":           true,
+		"msetnx 1: ?, second get: 1, get: nil":           false,
+		"unless 1: 1, second unless 2: 1":                false,
+		"set 1 px 900: OK, rename: OK, second get: nil":  true,
+		"set 1 px 9000: OK, rename: OK, second get: nil": false,
 	} {
 		k := &redisKey{name: "k"}
 		for i, step := range strings.Split(history, ", ") {
@@ -45,7 +52,7 @@ func TestRedisModel(t *testing.T) {
 				command, c.watch = rest, 1
 			}
 			if command != "watch" {
-				c.commands = [][]string{strings.Fields(command)}
+				c.commands = []redisCommand{parseModelCommand(command)}
 			}
 			switch reply {
 			case "?":
@@ -61,4 +68,18 @@ func TestRedisModel(t *testing.T) {
 			t.Errorf("%s: %v", history, err)
 		}
 	}
+}
+
+// parseModelCommand returns a command for the first of two members, unless it begins with "second".
+func parseModelCommand(text string) redisCommand {
+	text, isSecond := strings.CutPrefix(text, "second ")
+	c := redisCommand{words: strings.Fields(text)}
+	if isSecond {
+		c.on, c.other = 1, 1
+	}
+	switch c.words[0] {
+	case "rename", "msetnx", "unless":
+		c.other = 1 - c.on
+	}
+	return c
 }
