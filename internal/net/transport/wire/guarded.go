@@ -34,7 +34,7 @@ func guardedSize(m core.Message) int {
 		if m.Step != nil {
 			size += guardedStepBytes + len(m.Step.Last.Bytes())
 			for _, key := range m.Step.Held {
-				size += fieldBytes + key.Len()
+				size += max(fieldBytes+key.Len(), MaxBatchBytes/maxElements) // a batch must not exceed maxElements
 			}
 		}
 		return size
