@@ -343,6 +343,9 @@ func FuzzRecord(f *testing.F) {
 	f.Add((&record{since: 1, promised: 9, accepted: 9, start: 7, stored: time.Second, state: s.encode()}).encode())
 	s.began, s.value.TTL = 9, time.Minute
 	f.Add((&record{promised: 9, accepted: 9, ages: true, born: -time.Second, state: s.encode()}).encode())
+	s.stamp, s.aborted, s.receipts = 11, time.Minute, []receipt{{id: 1, held: []core.Key{core.NewKey("held")}}}
+	s.hold = &hold{id: 2, last: core.NewKey("last"), lastStamp: 3, value: new(value("y"))}
+	f.Add((&record{promised: 11, accepted: 11, state: s.encode()}).encode())
 	f.Add((&tenure{since: 1, floor: 2, copied: 3}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if CheckTenure(b) == nil || CheckRecord(b) != nil {

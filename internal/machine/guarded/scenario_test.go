@@ -38,6 +38,15 @@ func scenarios() []coretest.Scenario {
 		{Name: "guarded-age-anew", Bug: bug.GuardedAgeAnew, Run: ageAnew},
 		{Name: "guarded-late-write", Bug: bug.GuardedLateWrite, Run: lateWrite},
 		{Name: "guarded-answer-early", Bug: bug.GuardedAnswerEarly, Run: answerEarly},
+		{Name: "missing-without-stamp", Bug: bug.MissingWithoutStamp, Run: missingWithoutStamp},
+		{Name: "read-keys-not-held", Bug: bug.ReadKeysNotHeld, Run: readKeysNotHeld},
+		{Name: "abort-keeps-stamp", Bug: bug.AbortKeepsStamp, Run: abortKeepsStamp},
+		{Name: "receipt-dropped-early", Bug: bug.ReceiptDroppedEarly, Run: receiptDroppedEarly},
+		{Name: "held-value-expires", Bug: bug.HeldValueExpires, Run: heldValueExpires},
+		{Name: "rerun-after-unknown", Bug: bug.RerunAfterUnknown, Run: rerunAfterUnknown},
+		{Name: "abort-erased", Bug: bug.AbortErased, Run: abortErased},
+		{Name: "commit-any-time", Bug: bug.CommitAnyTime, Run: commitAnyTime},
+		{Name: "receipt-undecided", Bug: bug.ReceiptUndecided, Run: receiptUndecided},
 	}
 }
 

@@ -1,0 +1,206 @@
+package guarded
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
+)
+
+// Scripts for the keys x and y. So x is held, and y is the last key.
+const (
+	incrementBoth = "redis.call('incr', 'x') return redis.call('incr', 'y')"
+	copyXToY      = "local x = redis.call('get', 'x') if x then redis.call('set', 'y', x) return 1 end return 0"
+	countBoth     = "return redis.call('exists', 'x', 'y')"
+)
+
+// transaction is a script that the shipped queue executes at node a, phase by phase. The queue's clock stands still, so that the
+// script never times out.
+type transaction struct {
+	c       *cluster
+	queue   *batch.Across
+	pending []*core.Request
+	result  batch.Result // its code is 0 until the script has ended
+}
+
+func (c *cluster) begin(source string) *transaction {
+	c.t.Helper()
+	s, line := script.NewEngine(onekey.NewTable()).Load([]byte(source))
+	if line != "" {
+		c.t.Fatal(line)
+	}
+	c.starts++
+	keys, limits := [][]byte{[]byte("x"), []byte("y")}, batch.Limits{Timeout: time.Second, MaxBytes: 100}
+	x := &transaction{c: c, queue: batch.NewAcross(limits, 1, keys, rand.New(rand.NewPCG(c.starts, 0)))}
+	x.queue.Add(&batch.Job{Command: s.Command(keys, nil, false), Done: func(r batch.Result) { x.result = r }})
+	x.pending, _ = x.queue.Next(x.clock)
+	return x
+}
+
+func (x *transaction) clock() core.Now { return core.Now{Wall: x.c.Now} }
+
+// at chooses the key of the next requests.
+func (c *cluster) at(key string) *cluster {
+	c.key = key
+	return c
+}
+
+// await lets the owners work until a request has ended.
+func (c *cluster) await(r *reply) *reply {
+	for c.Deliver(among("abc")); r.Code == 0; {
+		c.run("abc", 10*time.Millisecond)
+	}
+	return r
+}
+
+// send submits one of the pending requests.
+func (x *transaction) send(i int) *reply {
+	return x.c.at(x.pending[i].Key.String()).submit("a", x.pending[i])
+}
+
+// do executes one of the pending requests.
+func (x *transaction) do(i int) core.Result { return core.Result(*x.c.await(x.send(i))) }
+
+// answer gives the queue the results of the pending requests.
+func (x *transaction) answer(results ...core.Result) {
+	x.queue.Finish(x.clock(), results)
+	x.pending, _ = x.queue.Next(x.clock)
+}
+
+// step executes the pending requests.
+func (x *transaction) step() {
+	var results []core.Result
+	for i := range x.pending {
+		results = append(results, x.do(i))
+	}
+	x.answer(results...)
+}
+
+// before runs the transaction until a kind of step is pending.
+func (x *transaction) before(kind core.StepKind) *transaction {
+	for !x.pending[0].Guarded.Step.Is(kind) {
+		x.step()
+	}
+	return x
+}
+
+// finish runs the transaction to its end.
+func (x *transaction) finish() batch.Result {
+	for len(x.pending) > 0 {
+		x.step()
+	}
+	return x.result
+}
+
+func unknownOutcome() core.Result { return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown} }
+
+// mustHave returns a failure unless the keys x and y have these values.
+func (c *cluster) mustHave(x, y string) string {
+	if gotX, gotY := c.at("x").read("abc"), c.at("y").read("abc"); gotX != x || gotY != y {
+		return fmt.Sprintf("the keys have %s and %s instead of %s and %s", gotX, gotY, x, y)
+	}
+	return ""
+}
+
+// stored returns the state of a key at a node.
+func (c *cluster) stored(name id.Node, key string) state {
+	v, _ := c.nodes[name].load(core.NewGuardedKey(1, core.NewKey(key)), new(core.Out))
+	s, _ := decodeState(v.state)
+	return s
+}
+
+// A token moves between two keys, and each read of a third transaction comes when its key is missing.
+func missingWithoutStamp(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.at("y").set("abc", value("token"))
+	reader := c.begin(countBoth)
+	for range 2 {
+		x := reader.do(0)
+		c.begin("redis.call('rename', 'y', 'x')").finish()
+		reader.answer(x, reader.do(1))
+		c.begin("redis.call('rename', 'x', 'y')").finish()
+	}
+	if n := reader.finish().Reply.Number; n != 1 {
+		return fmt.Sprintf("a transaction finds %d tokens", n)
+	}
+	return ""
+}
+
+// x is deleted, and y is then seen missing, just before the commit of a transaction that copies x to y.
+func readKeysNotHeld(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.at("x").set("abc", value("1"))
+	copying := c.begin(copyXToY).before(core.CommitStep)
+	c.at("x").set("abc", core.GuardedValue{})
+	early := c.mustHave(missing, missing)
+	copying.finish()
+	return cmp.Or(early, c.mustHave(missing, missing))
+}
+
+// commitAfterAbort lets a read abort a transaction, whose commit arrives some time later.
+func commitAfterAbort(t *testing.T, delay time.Duration) string {
+	t.Helper()
+	c := newCluster(t, "abc")
+	slow := c.begin(incrementBoth).before(core.CommitStep)
+	early := c.mustHave(missing, missing)
+	c.run("abc", delay)
+	slow.step()
+	return cmp.Or(early, c.mustHave(missing, missing))
+}
+
+func abortKeepsStamp(t *testing.T) string { return commitAfterAbort(t, 0) }
+func abortErased(t *testing.T) string     { return commitAfterAbort(t, id.MaxMessageAge/2) }
+func commitAnyTime(t *testing.T) string   { return commitAfterAbort(t, keepOutcomes+2*sweepPause) }
+
+func receiptDroppedEarly(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.InstallStep)
+	x.answer(unknownOutcome())
+	x.finish()
+	return c.mustHave("1", "1")
+}
+
+// A transaction that keeps the TTL of x is slower than that TTL. The new value must not outlive it.
+func heldValueExpires(t *testing.T) string {
+	c := newCluster(t, "abc")
+	lock := value("1")
+	lock.TTL, lock.Expires = 2*time.Second, int64(time.Hour)
+	c.at("x").set("abc", lock)
+	slow := c.begin(incrementBoth).before(core.CommitStep)
+	c.run("abc", 2*time.Second)
+	slow.finish()
+	return c.mustHave(missing, "1")
+}
+
+func rerunAfterUnknown(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.CommitStep)
+	x.do(0)
+	x.answer(unknownOutcome())
+	x.finish()
+	return c.mustHave("1", "1")
+}
+
+// Only the first owner accepts a commit, and the others then write y. The first owner's sweeper finds the receipt.
+func receiptUndecided(t *testing.T) string {
+	c := newCluster(t, "abc")
+	owners := slices.Clone(c.nodes["a"].ownersOf(0))
+	c.run("abc", sweepPause-oldHold/2)
+	c.begin(incrementBoth).before(core.CommitStep).send(0)
+	c.Deliver(without[*core.Accept]("abc"))
+	c.Deliver(func(e *core.Envelope) bool { return e.To == owners[0] })
+	c.Queue = nil
+	c.step("a", func(_ core.Now, out *core.Out) { c.nodes["a"].Abandon(out) })
+	c.Now += 3 * time.Second // the commit is too late for another round
+	c.at("y").set(string(owners[1]+owners[2]), value("other"))
+	c.run("abc", oldHold)
+	return c.mustHave(missing, "other")
+}

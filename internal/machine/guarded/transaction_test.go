@@ -1,0 +1,202 @@
+package guarded
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+func (c *cluster) want(x, y string) {
+	c.t.Helper()
+	if bad := c.mustHave(x, y); bad != "" {
+		c.t.Error(bad)
+	}
+}
+
+func (c *cluster) get() *reply {
+	return c.submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+}
+
+func TestRequestsWaitForAHold(t *testing.T) {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.InstallStep)
+	read, create := c.at("x").get(), c.create("a", "other")
+	if c.run("abc", transactionPatience/2); read.Code != 0 || create.Code != 0 {
+		t.Fatalf("a held key answers %v and %v", read.Code, create.Code)
+	}
+	rounds := c.nodes["a"].counters.Rounds
+	x.step()
+	if !read.won() || string(read.Guarded.Data) != "1" || create.Code != core.CodeConditionFailed || c.nodes["a"].counters.Rounds != rounds+1 {
+		t.Errorf("the round that ends the hold answers %+v and %+v", read, create)
+	}
+	if x.finish(); len(c.stored("a", "y").receipts) > 0 {
+		t.Error("the receipt stays")
+	}
+}
+
+// The node of a transaction stops before each of its steps. Then only the sweeper works, or only a list, or the owners change.
+func TestAbandonedTransaction(t *testing.T) {
+	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1", core.ForgetStep: "1"} {
+		abandon := func() *cluster {
+			c := newCluster(t, "abc")
+			c.begin(incrementBoth).before(kind)
+			c.restart("a")
+			return c
+		}
+		c := abandon()
+		c.run("abc", 2*sweepPause)
+		if c.stored("b", "x").hold != nil || len(c.stored("b", "y").receipts) > 0 {
+			t.Errorf("step %d: the sweeper leaves a hold or a receipt", kind)
+		}
+		c.want(want, want)
+
+		c = abandon()
+		list := c.await(c.submit("a", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{}, List: &core.ListOptions{}}))
+		if keys := map[string]int{missing: 0, "1": 2}[want]; !list.won() || len(list.GuardedPage.Items) != keys {
+			t.Errorf("step %d: a list has %v, %+v; want %d keys", kind, list.Code, list.GuardedPage, keys)
+		}
+
+		c = abandon()
+		c.move("cde", names)
+		if bad := c.at("x").mustRead("de", want); bad != "" {
+			t.Errorf("step %d: %s", kind, bad)
+		}
+	}
+}
+
+func TestLockOutlastsTransactions(t *testing.T) {
+	c := newCluster(t, "abc")
+	lock := value("1")
+	lock.TTL, lock.Expires = time.Minute, int64(time.Minute)
+	version := c.at("x").set("abc", lock)
+	c.begin(copyXToY).finish()
+	c.begin(incrementBoth).before(core.CommitStep)
+	got := c.await(c.at("x").get()).Guarded
+	if got.Version != version || got.Left > lock.TTL-time.Second-transactionPatience || got.Left < lock.TTL-2*time.Second {
+		t.Errorf("after a transaction that reads it and an aborted one, the lock of version %d is %+v", version, got)
+	}
+}
+
+// Plain writes of both keys arrive before each step of a transaction.
+func TestTransactionWinsAtBusyKeys(t *testing.T) {
+	for _, source := range []string{incrementBoth, countBoth} {
+		c := newCluster(t, "abc")
+		x := c.begin(source)
+		var writes []*reply
+		for steps := 0; len(x.pending) > 0 && steps < 10; steps++ {
+			w := core.GuardedWrite{Value: value("5")}
+			writes = append(writes, c.at("x").write("a", w), c.at("y").write("a", w))
+			c.Deliver(among("abc"))
+			x.step()
+		}
+		if x.result.Code != core.CodeOK || slices.ContainsFunc(writes, func(r *reply) bool { return !r.won() }) {
+			t.Errorf("%s ends with %v, or a write still waits", source, x.result.Code)
+		}
+	}
+}
+
+func TestUnusedReservationEnds(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.await(c.submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{ID: 1, Losses: 1}}}))
+	began := c.Now
+	if r := c.await(c.create("a", "x")); !r.won() || c.Now-began < transactionPatience || c.Now-began > transactionPatience+2*maxHold {
+		t.Errorf("a write ends with %v after %v", r.Code, c.Now-began)
+	}
+	if c.run("abc", 2*rememberBlocked); len(c.nodes["a"].blocked) > 0 {
+		t.Error("the proposer remembers the key")
+	}
+}
+
+func TestFullOwnersEndHolds(t *testing.T) {
+	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1"} {
+		c := newCluster(t, "abc")
+		c.begin(incrementBoth).before(kind)
+		for _, n := range c.nodes {
+			n.full = true
+		}
+		c.want(want, want)
+		if r := c.begin(incrementBoth).finish(); r.Code != core.CodeStorageFull || r.Outcome != core.NotWritten {
+			t.Errorf("a further transaction ends with %v, %v", r.Code, r.Outcome)
+		}
+		c.want(want, want)
+	}
+}
+
+func TestReceiptsAreLimited(t *testing.T) {
+	c := newCluster(t, "abc")
+	const keys = 127
+	for i, size := range []int{2048, 2048, 8} { // the first two fill the state
+		step := &core.GuardedStep{Kind: core.CommitStep, ID: uint64(i), Held: slices.Repeat([]core.Key{core.NewKey(strings.Repeat("k", size))}, keys)}
+		step.Stamp = c.await(c.at("y").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{}}})).Guarded.Stamp
+		if r := c.await(c.submit("a", &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Step: step}})); r.won() != (i < 2) {
+			t.Fatalf("commit %d ends with %v", i, r.Code)
+		}
+	}
+	if r := c.begin(incrementBoth).finish(); r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten || c.stored("a", "x").hold != nil {
+		t.Errorf("a transaction ends with %v, %v, or leaves its hold", r.Code, r.Outcome)
+	}
+}
+
+func TestTransactionsNeedTheFormat(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatDifferences })
+	timed := value("1")
+	timed.Time = 5
+	for _, w := range []core.GuardedWrite{{Value: timed}, {}, {If: core.IfExists}} {
+		c.await(c.write("a", w))
+		if s := c.stored("b", c.key); s.format() != formatVersion {
+			t.Errorf("%+v is stored as %+v", w, s)
+		}
+	}
+	if r := c.begin(incrementBoth).finish(); r.Code != core.CodeUnsupported {
+		t.Errorf("a transaction ends with %v beside an older release", r.Code)
+	}
+	c.setView("a", func(v *core.View) { v.Possible = core.FormatTransactions })
+	read := c.begin(incrementBoth).send(0)
+	if c.run("abc", time.Second); read.Code != 0 || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatTransactions {
+		t.Errorf("a transaction does not ask and wait for the agreement: %v", read.Code)
+	}
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatTransactions })
+	if c.await(read).Code != core.CodeNotFound {
+		t.Errorf("after the agreement its read ends with %v", read.Code)
+	}
+}
+
+// A proposer that has not heard of the agreement stores no stamps, and still changes them.
+func TestOlderFormatChangesTheStamp(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("b", func(v *core.View) { v.Agreed = core.FormatDifferences })
+	x := c.begin(incrementBoth).before(core.CommitStep)
+	c.at("y").set("bac", value("1"))
+	c.set("bac", core.GuardedValue{})
+	if r := x.do(0); r.Code != core.CodeConditionFailed {
+		t.Errorf("the commit ends with %v", r.Code)
+	}
+}
+
+func TestKeyKeepsTheHighestTime(t *testing.T) {
+	const seconds = "redis.call('incr', 'x') redis.call('incr', 'y') return tonumber(redis.call('time')[1])"
+	c := newCluster(t, "abc")
+	ahead := value("1")
+	ahead.Time = int64(9 * time.Second)
+	c.at("y").set("abc", ahead)
+	c.set("abc", value("2"))
+	for _, deleted := range []string{"y", "x"} { // each key passes the time on to the other one
+		if got := c.begin(seconds).finish().Reply.Number; got != 9 {
+			t.Errorf("TIME is %d s; want 9", got)
+		}
+		c.at(deleted).set("abc", core.GuardedValue{})
+	}
+	c.at("y").set("abc", core.GuardedValue{})
+	if got := c.begin(seconds).finish().Reply.Number; got != int64(c.Now/time.Second) {
+		t.Errorf("TIME of missing keys is %d s at %v", got, c.Now)
+	}
+	c.run("abc", time.Second)
+	c.setView("a", func(v *core.View) { v.Clock.State = core.ClockWrong })
+	if with, without := c.begin(seconds).finish(), c.begin(incrementBoth).finish(); with.Code != core.CodeWrongClock || without.Code != core.CodeOK {
+		t.Errorf("with a wrong clock, a script ends with %v if it calls TIME, and otherwise with %v", with.Code, without.Code)
+	}
+}
