@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -20,6 +22,9 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	about := map[string]string{ // of the commands that differ from database 0
 		"set":           "replaces a value; with NX, XX, EX, PX, EXAT, PXAT, KEEPTTL and GET",
 		"setnx":         "SET with NX",
+		"msetnx":        "sets several values if none of the keys exists",
+		"rename":        "moves a value to another key in one step",
+		"renamenx":      "RENAME unless the new key exists",
 		"append":        "adds to the end of a value",
 		"setrange":      "replaces a part of a value",
 		"incrbyfloat":   "adds a fraction to a number",
@@ -29,13 +34,14 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"srandmember":   "members of a set at random",
 		"guard.version": "the value of a key and its version, which is a fencing token",
 	}
+	maps.Copy(about, sortedSetCommands())
 	for name, spec := range specs {
 		cmd := &command{name, spec.Arity, queues, 1, 1, 1, runAsJob(spec), table[name].about}
 		if text, ok := about[name]; ok {
 			cmd.about = text
 		}
 		if spec.Step > 0 {
-			cmd.last, cmd.step = -1, spec.Step
+			cmd.last, cmd.step = max(-1, spec.Arity-1), spec.Step
 		}
 		if spec.Access&onekey.Reads != 0 {
 			cmd.flags |= reads
@@ -48,6 +54,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	for _, cmd := range slices.Concat(scriptCommands(), watchCommands(), refusedWithGuardedKeys()) {
 		table[cmd.name] = &cmd
 	}
+	table["flushdb"] = new(flushCommand())
 	return table
 }
 
@@ -67,7 +74,7 @@ func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
 func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
-		if c.keys > 1 && c.session.transaction == nil {
+		if c.keys > 1 && c.session.transaction == nil && !spec.IsAtomic() {
 			c.runForEachKey(spec, args)
 			return
 		}
@@ -112,13 +119,26 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
-	switch keep := func(r onekey.Reply) { reply = r }; {
+	c.atomic = true
+	if cmd.Branches || c.command.name == "exec" {
+		cmd = c.collectEffects().Collect(cmd)
+	}
+	keep := func(r onekey.Reply) {
+		reply = r
+		c.countIfAborted(r)
+	}
+	switch {
+	case len(cmd.Others) >= core.MaxTransactionKeys:
+		c.unsupported(refusal.Limit, onekey.TooManyKeys())
+	case len(cmd.Others) > 0 && c.database == 0:
+		c.startWithOthers(cmd, size, keep)
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
 		c.startJob(cmd, size, keep)
 	default:
-		reply = c.session.server.batches.ApplyWithoutKey(cmd)
+		keep(c.session.server.batches.ApplyWithoutKey(cmd))
+		c.awaitTurnToPublish()
 		c.reserve(core.OpGuardedGet, int64(reply.Size()))
 	}
 	return &reply
@@ -179,9 +199,11 @@ func (t *session) runJobs() {
 func (c *call) reserving(op core.Op, apply onekey.Apply) onekey.Apply {
 	reserved, failed := int64(0), false
 	return func(before core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+		others := slices.Clone(env.Values)
 		v, reply := apply(before, env)
 		more := max(0, int64(reply.Size())-reserved)
 		if failed = failed || !c.reserve(op, more); failed {
+			copy(env.Values, others)
 			return before, onekey.Reply{}
 		}
 		reserved += more

@@ -152,6 +152,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		encodeRemoval(out, m)
 	case *core.Barrier, *core.BarrierReply:
 		encodeBarrier(out, m)
+	case *core.Published:
+		out.Message = &dynamov1.Envelope_Published{Published: encodePublished(m)}
 	case *core.Vote:
 		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:
@@ -245,7 +247,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 		out.Context = c.clock(r.Context)
 	}
 	if r.Found != nil {
-		out.Found = r.Found.Encode()
+		out.Found, out.FoundAt = r.Found.Encode(), r.Found.At
 	}
 	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
 }

@@ -493,7 +493,7 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier, *core.Published:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
@@ -555,7 +555,7 @@ func samples(tb testing.TB) []core.Message {
 		},
 		&core.Forwarded{Result: core.Result{
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
-			Found: &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5},
+			Found: &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5, At: 6},
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
 		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
@@ -580,6 +580,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
 		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
+		&core.Published{Before: 7, Quiet: time.Second, Messages: []core.Publication{{Channel: []byte("news"), Data: []byte("a")}, {Channel: []byte("b"), Data: []byte("c")}}},
 		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
 		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Cutoff: 4},
 		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},

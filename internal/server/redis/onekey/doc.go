@@ -5,6 +5,8 @@
 // commands here, and record their writes; see Recording.
 //
 //	command.go     what a command is, and transactions
+//	values.go      the keys of a transaction or script, on which it runs its commands
+//	several.go     the commands with several keys
 //	table.go       all commands, with a handler for each
 //	key.go         the value that a handler reads and changes
 //	fields.go      how sets and hashes are stored
@@ -12,6 +14,8 @@
 //	builder.go     runs these commands on a guarded key
 //	record.go      collects the writes for database 0
 //	steps.go       what each command writes there
+//	effects.go     collects the published messages and the refusals of a script or transaction
+//	sorted.go …    sorted sets, which only guarded keys have
 //	strings.go …   the other handlers, one file for each group
 //
 // Replies and errors are those of Redis 7.2.

@@ -2,14 +2,13 @@ package onekey
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
-
-// TwoKeys says why nothing can use two keys at once.
-const TwoKeys = "each key has its own owners, so two keys cannot be used in one step; keep what belongs together in one hash"
 
 // Access says what a command does with its key.
 type Access uint8
@@ -38,11 +37,14 @@ type Table map[string]Spec
 // NewTable returns the table.
 func NewTable() Table {
 	t := Table{}
-	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands()) {
+	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands(), sortedSetCommands()) {
 		t[s.Name] = s
 	}
 	for _, r := range Readers() {
 		t[r.Name] = r.spec()
+	}
+	for _, s := range atomicCommands() {
+		t[s.Name] = s
 	}
 	return t
 }
@@ -52,14 +54,18 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	if !syntax.HasArity(args, s.Arity) || s.Step > 0 && (len(args)-1)%s.Step != 0 {
 		return Command{}, syntax.WrongArity(s.Name)
 	}
+	if s.IsAtomic() {
+		return s.parseSeveral(args[1:])
+	}
 	for i := 1 + s.Step; s.Step > 0 && i < len(args); i += s.Step {
 		if !bytes.Equal(args[i], args[1]) {
-			return Command{}, "ERR " + TwoKeys
+			return s.parseSeveral(args[1:])
 		}
 	}
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
 		if env.Recording != nil && s.Access&Writes != 0 {
 			if line := env.Recording.add(s.Name, args[2:], env.Now); line != "" {
+				env.Effects.Refuse(s.Name, cmp.Or(s.RefusalInDatabase0(), refusal.Limit))
 				return v, Error(line)
 			}
 		}
@@ -79,6 +85,14 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: condition(s.Name, args[2:]), Versioned: s.Name == versionCommand,
 	}, ""
+}
+
+// RefusalInDatabase0 returns why a script of database 0 cannot call the command, or refusal.None.
+func (s Spec) RefusalInDatabase0() refusal.Reason {
+	if s.Access&Writes != 0 && stepFuncOf(s.Name) == nil {
+		return refusal.NeedsGuarded
+	}
+	return refusal.None
 }
 
 // condition returns Command.If. args begin after the key.

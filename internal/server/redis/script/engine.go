@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
@@ -26,8 +25,8 @@ const (
 	// maxWait limits how long a script waits for its turn.
 	maxWait = time.Second
 
-	// maxSourceBytes limits a script, and with it the time and memory to compile it.
-	maxSourceBytes = 64 << 10
+	// MaxSourceBytes limits a script, and with it the time and memory to compile it.
+	MaxSourceBytes = 64 << 10
 
 	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 40 times as much.
 	maxScripts     = 1000
@@ -75,7 +74,7 @@ func shaOf(data []byte) string {
 
 // Known returns the script with a source if the engine has it, or nil. It never waits.
 func (e *Engine) Known(source []byte) *Script {
-	if len(source) > maxSourceBytes {
+	if len(source) > MaxSourceBytes {
 		return nil
 	}
 	return e.Find(shaOf(source))
@@ -83,8 +82,8 @@ func (e *Engine) Known(source []byte) *Script {
 
 // Load returns the script with a source, or an error line. Unless the script is known, Load waits for a turn and compiles it.
 func (e *Engine) Load(source []byte) (*Script, string) {
-	if len(source) > maxSourceBytes {
-		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), maxSourceBytes)
+	if len(source) > MaxSourceBytes {
+		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), MaxSourceBytes)
 	}
 	sha := shaOf(source)
 	if s := e.Find(sha); s != nil {
@@ -161,22 +160,25 @@ func (s *Script) compile(source []byte) (err error) {
 	return err
 }
 
-// Command returns the command that runs the script. key may be nil. The command keeps key and args.
-func (s *Script) Command(key []byte, args [][]byte, readOnly bool) onekey.Command {
+// Command returns the command that runs the script. It keeps keys and args. A key with an empty name is only a placeholder.
+func (s *Script) Command(keys, args [][]byte, readOnly bool) onekey.Command {
 	readOnly = readOnly || s.readOnly
-	apply := func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+	c := onekey.Across(keys, func(values onekey.Values, env onekey.Env) onekey.Reply {
 		if !s.engine.takeTurn() {
-			return v, onekey.Abort(errBusy)
+			return onekey.Abort(errBusy)
 		}
 		defer s.engine.endTurn()
-		r := &run{script: s, key: key, args: args, readOnly: readOnly, value: v, env: env}
-		undo := env.Recording.Mark()
+		r := &run{script: s, keys: keys, args: args, readOnly: readOnly, values: values, env: env}
+		r.loadTime()
+		undo := values.Mark(env)
 		reply, ok := r.execute()
-		if !ok {
+		if ok {
+			r.storeTime()
+		} else {
 			undo()
-			return v, reply
 		}
-		return r.value, reply
-	}
-	return onekey.Command{Key: key, Apply: apply, ReadOnly: readOnly, If: core.IfVersion, Branches: true}
+		return reply
+	})
+	c.ReadOnly, c.Branches = readOnly, true
+	return c
 }
