@@ -258,9 +258,6 @@ func (r *Runtime) noticeStandstill(suspended, jump time.Duration) {
 // Mono returns the time of the clock on which core.Request.BeginBy is.
 func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
-// Agreed returns the format on which the members have agreed.
-func (r *Runtime) Agreed() core.Format { return r.view.Load().Agreed }
-
 // Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not
 // modify it.
 func (r *Runtime) Status() core.ClusterStatus {

@@ -161,7 +161,8 @@ func lastQuestion() int {
 func (s *searching) end(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	s.r.renew()
-	s.r.listOwners(now, out)
+	s.r.restartWithOwn(now, out)
+	s.r.listOwners()
 	s.ended = true
 	return then(settle)
 }

@@ -196,4 +196,5 @@ type spares struct {
 	repairing  spare[repairing]
 	writing    spare[writing]
 	forwarding spare[forwarding]
+	group      spare[group]
 }

@@ -129,6 +129,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r := w.r
 	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
 	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
+	isFirst := !r.minted
 	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
 	w.replication, w.context, w.number, w.stamp = r.replicationOf(now, &res), res.Context, res.Number, r.c.view.Stamp()
 	if r.Options.Previous {
@@ -140,9 +141,18 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r.calls.release(out)
 	r.awaitOwn(res.Batch)
 	r.trace.awaitOwn(now, "write", r.own.State, out)
-	w.askOwners(now, out)
+	next := wait
+	if size := w.question().Set.Size(); !isFirst || !r.mayJoin(size) || !r.join(true, size) {
+		w.askOwners(now, out)
+		next = settle
+	}
 	r.c.relay(now, r, &w.replication, out)
-	return then(settle)
+	return then(next)
+}
+
+func (w *writing) question() core.GroupMember {
+	set, whole := w.forOwner(&peer{})
+	return core.GroupMember{Set: set, Digest: whole, Compare: w.compared.open}
 }
 
 // relayout also sends the set to the new owners. The votes so far stay valid.

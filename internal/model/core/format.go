@@ -53,7 +53,8 @@ const (
 	// FormatDifferences adds Apply and Relay with only the difference that a write has made.
 	FormatDifferences Format = 16
 
-	// FormatTransactions adds transactions across guarded keys, sorted sets and published messages.
+	// FormatTransactions adds transactions across guarded keys, sorted sets, published messages, and groups of requests. It also
+	// lets pebble begin the log of package writeback.
 	FormatTransactions Format = 17
 
 	// FormatNewest is the newest format that this node reads.

@@ -35,6 +35,10 @@ type slot struct {
 	readOf    dynamov1.Envelope_Read
 	reply     dynamov1.ReadReply
 	replyOf   dynamov1.Envelope_ReadReply
+	group     dynamov1.Group
+	groupOf   dynamov1.Envelope_Group
+	usual     dynamov1.GroupReply
+	usualOf   dynamov1.Envelope_GroupReply
 }
 
 func newSlot() *slot {
@@ -43,6 +47,8 @@ func newSlot() *slot {
 	s.appliedOf.Applied = &s.applied
 	s.readOf.Read = &s.read
 	s.replyOf.ReadReply = &s.reply
+	s.groupOf.Group = &s.group
+	s.usualOf.GroupReply = &s.usual
 	return s
 }
 
@@ -52,6 +58,13 @@ func (s *slot) reset() {
 	s.applied.Reset()
 	s.read.Reset()
 	s.reply.Reset()
+	s.resetGroup()
+}
+
+// resetGroup keeps the memory for the list of sets.
+func (s *slot) resetGroup() {
+	clear(s.group.Sets)
+	s.group, s.usual = dynamov1.Group{Sets: s.group.Sets[:0]}, dynamov1.GroupReply{}
 }
 
 // Encode encodes a batch into memory from alloc and returns this memory. It calls alloc
@@ -84,6 +97,7 @@ func (c *Encoder) release(n int) {
 		s.envelope.Message = nil
 		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId = nil, nil, nil, nil
 		s.reply.Set, s.reply.ReplacedDots = nil, nil
+		s.resetGroup()
 	}
 	clear(c.batch.Envelopes)
 	c.batch.Envelopes = c.batch.Envelopes[:0]
@@ -109,16 +123,30 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Applied:
 		s.applied.Unfilled, s.applied.Rate = m.Unfilled, m.Rate
 		out.Message = &s.appliedOf
-	case *core.Hint:
-		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
-	case *core.Hinted:
-		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
 	case *core.Read:
 		s.read.Key, s.read.Hints, s.read.WriteId, s.read.Known = m.Key.Bytes(), m.Hints, writeID(&m.Write), m.Known
 		out.Message = &s.readOf
 	case *core.ReadReply:
 		c.readReply(&s.reply, m)
 		out.Message = &s.replyOf
+	case *core.Group:
+		c.group(&s.group, m)
+		out.Message = &s.groupOf
+	case *core.GroupReply:
+		s.usual.Answers = c.usualAnswers(m.Answers)
+		out.Message = &s.usualOf
+	default:
+		c.rareMessage(out, m)
+	}
+}
+
+// rareMessage converts a message that has no struct in a slot.
+func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.Hint:
+		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
+	case *core.Hinted:
+		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
 	case *core.Refused:
 		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock), Searching: m.Searching}}
 	case *core.Forward:
