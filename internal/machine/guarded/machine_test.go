@@ -8,6 +8,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func TestWaitingWritesShareARound(t *testing.T) {
@@ -271,6 +273,24 @@ func TestTTLNeedsTheFormat(t *testing.T) {
 	stored, _ := c.nodes["b"].store.Get(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
 	if r, _ := decodeRecord(stored); r.ages || r.state[0] != formatVersion || c.nodes["b"].store.Len() != 1 {
 		t.Errorf("b has %d records, and the key has %+v; older releases cannot read that", c.nodes["b"].store.Len(), r)
+	}
+}
+
+func TestSortedSetNeedsTheFormat(t *testing.T) {
+	c := newCluster(t, "abc")
+	w := core.GuardedWrite{Value: core.GuardedValue{Type: types.Map, Data: sortedset.Encode([]sortedset.Member{{Score: 1}})}}
+	c.setView("a", func(v *core.View) { v.Agreed, v.Possible = core.FormatDifferences, core.FormatDifferences })
+	if r := c.write("a", w); r.Code != core.CodeUnsupported {
+		t.Errorf("the write ends with %v beside an older release", r.Code)
+	}
+	c.setView("a", func(v *core.View) { v.Possible = core.FormatTransactions })
+	r := c.write("a", w)
+	if c.run("abc", time.Second); r.won() || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatTransactions {
+		t.Errorf("the write does not ask and wait for the agreement: %v", r.Code)
+	}
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatTransactions })
+	if c.await(r); !r.won() {
+		t.Errorf("after the agreement the write ends with %v", r.Code)
 	}
 }
 

@@ -62,7 +62,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 		here, there := net.Pipe()
 		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *core.Request, 2*maxKeysAtOnce)}
 		b.server = New(Options{
-			Backend: b, Logger: slog.New(slog.DiscardHandler),
+			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		go b.server.serve(there, func() {})

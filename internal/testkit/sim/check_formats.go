@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -114,7 +115,7 @@ func formatOf(m core.Message) core.Format {
 func guardedFormatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose:
-		if m.Step != nil || m.Write != nil && m.Write.Value.Time != 0 {
+		if m.Step != nil || m.Write != nil && (m.Write.Value.Time != 0 || sortedset.Is(m.Write.Value.Type, m.Write.Value.Data)) {
 			return core.FormatTransactions
 		}
 	case *core.Accept:

@@ -192,7 +192,7 @@ func (r *redisRun) use(k *redisKey, p *process) {
 func (r *redisRun) chooseKey() *redisKey {
 	i := r.rng.IntN(len(r.keys))
 	if k := r.keys[i]; k == nil || k.isUsedUp() {
-		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet)}
+		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet, redisSorted)}
 		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
 		r.all = append(r.all, r.keys[i])
 	}
@@ -240,13 +240,15 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 	ttl := strconv.Itoa(1 + rng.IntN(pick(rng, 50, 2000, 60_000)))
 	kind := k.kind
 	if rng.IntN(10) == 0 {
-		kind = pick(rng, redisString, redisHash, redisSet)
+		kind = pick(rng, redisString, redisHash, redisSet, redisSorted)
 	}
 	switch n := rng.IntN(10); {
 	case n < 3:
 		return pick(rng, []string{"del"}, []string{"pexpire", ttl}, []string{"persist"}, []string{"pttl"}, []string{"pttl"})
 	case kind == redisHash:
 		return pick(rng, []string{"hset", field, value}, []string{"hincrby", field, "1"}, []string{"hdel", field}, []string{"hgetall"})
+	case kind == redisSorted:
+		return pick(rng, []string{"zadd", value, field}, []string{"zincrby", "1", field}, []string{"zrem", field}, []string{"zrange", "0", "-1", "withscores"})
 	case kind == redisSet:
 		return pick(rng, []string{"sadd", field}, []string{"srem", field}, []string{"smembers"})
 	case n < 7:

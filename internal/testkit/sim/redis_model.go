@@ -29,6 +29,7 @@ const (
 	redisString
 	redisHash
 	redisSet
+	redisSorted
 )
 
 // Replies as showReplies writes them.
@@ -210,6 +211,12 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return m.onString(name, args, sent)
 	case "sadd", "srem", "smembers":
 		return m.onFields(redisSet, name, args)
+	case "zadd", "zincrby":
+		return m.onFields(redisSorted, name, []string{args[1], args[0]})
+	case "zrem":
+		return m.onFields(redisSorted, name, args)
+	case "zrange":
+		return m.onFields(redisSorted, name, nil)
 	}
 	return m.onFields(redisHash, name, args)
 }
@@ -270,11 +277,11 @@ func (m *redisModel) onFields(kind redisKind, name string, args []string) string
 	old, value := m.fields[i], ""
 	reply := truth(old == "")
 	switch name {
-	case "hset":
+	case "hset", "zadd":
 		value = args[1]
 	case "sadd":
 		value = "member"
-	case "hincrby":
+	case "hincrby", "zincrby":
 		n, _ := strconv.Atoi(old)
 		value = strconv.Itoa(n + 1)
 		reply = value
@@ -290,14 +297,20 @@ func (m *redisModel) onFields(kind redisKind, name string, args []string) string
 	return reply
 }
 
-// list returns the reply of HGETALL or SMEMBERS.
+// list returns the reply of HGETALL, SMEMBERS or ZRANGE.
 func (m *redisModel) list() string {
 	var words []string
-	for i, value := range m.fields {
+	order := [redisFields]int{0, 1}
+	first, _ := strconv.Atoi(m.fields[0])
+	if second, _ := strconv.Atoi(m.fields[1]); m.kind == redisSorted && second < first {
+		slices.Reverse(order[:])
+	}
+	for _, i := range order {
+		value := m.fields[i]
 		if value != "" {
 			words = append(words, strconv.Itoa(i))
 		}
-		if value != "" && m.kind == redisHash {
+		if value != "" && m.kind != redisSet {
 			words = append(words, value)
 		}
 	}
@@ -336,7 +349,7 @@ func showReplies(r onekey.Reply, multi bool) (texts []string) {
 		text = fmt.Sprint(r.Number)
 	case onekey.KindError:
 		text, _, _ = strings.Cut(text, " ")
-	case onekey.KindMap, onekey.KindSet:
+	case onekey.KindMap, onekey.KindSet, onekey.KindPairs:
 		text = fmt.Sprint(showReplies(r, true))
 	default:
 	}

@@ -155,8 +155,8 @@ func (b *Broker) Publish(messages ...core.Publication) {
 		b.deliver(m)
 		b.outbox.add(m)
 		b.stats.Published++
-		b.canSend.raise()
 	}
+	b.canSend.raise()
 }
 
 // Stats returns the present figures.
