@@ -2,21 +2,24 @@
 // its owners, without a log or a leader: CASPaxos (arXiv 1802.07000). A Machine belongs to one shard, and has no
 // goroutines, locks, clock or IO. README.md has the protocol and its rules.
 //
-//	request.go   a client's request, which this node passes to the first live owner
-//	queue.go     how many of these requests run, while the others wait
-//	contact.go   whether a peer answers, and its clock
-//	round.go     the proposer: one round for all requests that wait for a key
-//	turn.go      a write that has lost again and again gets its turn
-//	poll.go      one question to all owners, and the count of their votes
-//	state.go     what a round decides: the value, and the outcomes of recent writes
-//	lifetime.go  when a value with a TTL expires
-//	acceptor.go  the votes of an owner
-//	records.go   its records on disk
-//	clock.go     the clock by which its values age, and the numbers of its votes
-//	page.go      a part of a partition from several owners, for lists and for the next two
-//	copy.go      a new owner copies its partitions
-//	catchup.go   an owner gets the writes that it has missed
-//	sweep.go     ended values and unneeded records are removed
+//	request.go      a client's request, which this node passes to the first live owner
+//	queue.go        how many of these requests run, while the others wait
+//	contact.go      whether a peer answers, and its clock
+//	round.go        the proposer: one round for all requests that wait for a key
+//	turn.go         a write that has lost again and again gets its turn
+//	poll.go         one question to all owners, and the count of their votes
+//	state.go        what a round decides: the value, and the outcomes of recent writes
+//	transaction.go  the stamp, the hold and the receipts in a state
+//	blocked.go      requests that wait for a hold or a reservation
+//	recovery.go     ends the holds and receipts that a transaction has left
+//	lifetime.go     when a value with a TTL expires
+//	acceptor.go     the votes of an owner
+//	records.go      its records on disk
+//	clock.go        the clock by which its values age, and the numbers of its votes
+//	page.go         a part of a partition from several owners, for lists and for the next two
+//	copy.go         a new owner copies its partitions
+//	catchup.go      an owner gets the writes that it has missed
+//	sweep.go        ended values and unneeded records are removed
 //
 // # Decisions
 //
