@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	tier3Minutes  = flag.Float64("tier3.minutes", 0.2, "duration of TestTier3AnyFault and TestTier3Locks in minutes")
+	tier3Minutes  = flag.Float64("tier3.minutes", 0.2, "duration of TestTier3AnyFault, TestTier3Locks and TestTier3Transfers in minutes")
 	tier3Loopback = flag.Bool("tier3.loopback", false, "whether TestTier3AnyFault uses loopback although it could create namespaces")
 )
 

@@ -368,6 +368,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 		&core.Read{Key: key, Hints: c.chance(50), Write: c.writeID()},
 		&core.Pull{Layout: n.view.Stamp().Layout, After: c.key(), Until: c.key(), Hints: c.chance(50)},
 		&core.Propose{Key: guarded, Write: new(c.guardedWrite()), Serial: c.Uint64N(9), Open: c.Uint64N(9)},
+		c.forgeStep(guarded),
 		&core.Prepare{Guard: guard, Key: guarded, First: first, Last: first + core.Ballot(c.IntN(9))},
 		&core.Accept{Guard: guard, Key: guarded, Ballot: first, State: c.state()},
 		&core.Erase{Guard: guard, Key: guarded, Ballot: first},
@@ -383,6 +384,19 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 		From: from.id, To: n.id, Cluster: cluster, Start: from.start, Req: core.NewReqID(0, machine, c.Uint32N(9), c.Uint32N(9)),
 		Partition: c.layouts.Newest().At(key.Position()), Stamp: n.view.Stamp(), Deadline: c.now.Mono + time.Minute, Msg: m,
 	})
+}
+
+// forgeStep returns a step of a transaction that nobody runs.
+func (c *chaos) forgeStep(key core.GuardedKey) *core.Propose {
+	step := &core.GuardedStep{
+		Kind: core.StepKind(c.IntN(int(core.ForgetStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
+		Writes: c.chance(50), Last: c.key(), Held: []core.Key{c.key()},
+	}
+	m := &core.Propose{Key: key, Step: step, Serial: c.Uint64N(9)}
+	if step.Kind == core.HoldStep || step.Kind == core.CommitStep {
+		m.Write = new(c.guardedWrite())
+	}
+	return m
 }
 
 // forgeAnswer returns an answer with arbitrary content. Most have the type that the request asks for.

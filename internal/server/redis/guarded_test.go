@@ -47,7 +47,8 @@ func TestGuardedKeysInCluster(t *testing.T) {
 		t.Errorf("GETDEL: %v", got)
 	}
 	const script = "local n = (redis.call('get', KEYS[1]) or 0) + 1 redis.call('set', KEYS[1], n) return n"
-	for _, command := range [][]string{{"INCR", "a"}, {"HINCRBY", "b", "n", "1"}, {"EVAL", script, "1", "c"}} {
+	const pair = "return math.min(redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2]))"
+	for _, command := range [][]string{{"INCR", "a"}, {"HINCRBY", "b", "n", "1"}, {"EVAL", script, "1", "c"}, {"EVAL", pair, "2", "d", "e"}} {
 		var want []string
 		for n := range 10 * len(clients) {
 			want = append(want, fmt.Sprint(":", n+1))
@@ -72,6 +73,24 @@ func TestGuardedKeysInCluster(t *testing.T) {
 		clients[0].want("+OK", "SET", "k", "v")
 		return clients[0].do("WAIT", "2", "0")
 	}, func(reply string) bool { return reply == ":1" })
+}
+
+func TestKeysOfATransactionAreLimited(t *testing.T) {
+	c := connectGuarded(t, startNode(t, nil))
+	const refused = "-ERR a transaction or script can use at most 128 keys; send fewer keys at a time"
+	var keys, pairs []string
+	for i := range 129 {
+		keys, pairs = append(keys, strconv.Itoa(i)), append(pairs, strconv.Itoa(i), "v")
+	}
+	c.want(refused, append([]string{"MSETNX"}, pairs...)...)
+	c.want(":1", append([]string{"MSETNX"}, pairs[2:]...)...)
+	c.want(":128", "DBSIZE")
+	c.want(refused, append([]string{"EVAL", "return 1", "129"}, keys...)...)
+	c.want("+OK", append([]string{"WATCH"}, keys[1:]...)...)
+	c.want(refused, "WATCH", keys[0])
+	c.want("+OK", "MULTI")
+	c.want("+QUEUED", "GET", keys[1])
+	c.want(refused, "GET", keys[0])
 }
 
 // The commands of a pipeline take effect in their order, in all databases.
