@@ -96,6 +96,15 @@ func Commit(e Engine, d core.Durability, batch ...core.Write) error {
 	return <-done
 }
 
+// Log lets the caller of Commit sync the log of an engine, which saves waking another thread. It is safe for concurrent use.
+type Log interface {
+	// Hold may keep the next commits from the engine's own goroutine, until any goroutine calls Flush.
+	Hold()
+	// Flush writes and syncs the commits so far, and calls their done functions. If the disk is slow or busy, it leaves that to the
+	// engine, and returns at once.
+	Flush()
+}
+
 // Streamer is an engine whose Scan reads all pairs up to its limit before it calls f.
 type Streamer interface {
 	// Stream calls f for the pairs in [from, to) while it reads them, as they were at one

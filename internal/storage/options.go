@@ -54,6 +54,8 @@ type Options struct {
 	// from any goroutine. It must not block and must not use the engine. All later
 	// commits fail with the same error.
 	OnFailure func(error)
+	// OnLog, if not nil, is called by Open with the log of pebble or lss. The latest call has that of the returned engine.
+	OnLog func(Log)
 	// OnDamage, if not nil, is called for each key whose record is lost because of
 	// damage on the disk: when the engine finds the damage, and at each start until the
 	// key is written again. It may be called from any goroutine, with locks of the
@@ -134,6 +136,9 @@ func (o Options) WithDefaults() Options {
 	}
 	if o.OnDamage == nil {
 		o.OnDamage = func([]byte) {}
+	}
+	if o.OnLog == nil {
+		o.OnLog = func(Log) {}
 	}
 	if o.MayLog == nil {
 		o.MayLog = func() bool { return false }

@@ -54,7 +54,7 @@ func (n *testNetwork) Transport(name string, h runtime.Handler, mono func() time
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
-	server, served := tcpframes.NewServer(t), make(chan error, 1)
+	server, served := tcpframes.NewServer(t, nil), make(chan error, 1)
 	go func() { served <- server.Serve(ln) }()
 	stop := sync.OnceValue(func() error {
 		server.Close()

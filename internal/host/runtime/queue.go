@@ -29,7 +29,7 @@ const (
 // loop takes them.
 type queue struct {
 	wake  chan struct{} // capacity 1; has an element if there may be inputs
-	fresh atomic.Bool   // inputs were added since the latest take; written with mu locked
+	fresh atomic.Bool   // inputs or completions were added since the latest take; written with mu locked
 	busy  atomic.Bool   // so many client requests wait that new ones may be refused; written with mu locked
 
 	mu                   sync.Mutex // guards the fields below
@@ -150,6 +150,7 @@ func (q *queue) durable(n uint64, err error) {
 	} else {
 		q.synced = max(q.synced, n)
 	}
+	q.fresh.Store(true)
 	q.mu.Unlock()
 }
 

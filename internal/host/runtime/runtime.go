@@ -39,18 +39,21 @@ type Transport interface {
 // block.
 type Handler interface {
 	Deliver(e *core.Envelope)
-	Process() // must follow one or more calls of Deliver
+	Process()               // must follow one or more calls of Deliver
+	EndRound() (again bool) // may take the place of Process
 	SendFailed(e *core.Envelope)
 	// DistanceTo says where the node at addr is.
 	DistanceTo(addr string) core.Distance
 }
 
-// Options has the settings of a Runtime. EngineWork, Damage, Space, Tracer and Clocks are
+// Options has the settings of a Runtime. Log, EngineWork, Damage, Space, Tracer and Clocks are
 // optional.
 type Options struct {
 	Node       node.Options
 	Engine     Engine
 	Durability core.Durability
+	// Log is the engine's log; nil if only the engine can sync it.
+	Log storage.Log
 	// EngineWork limits the engine's background work; nil if the engine has none.
 	EngineWork *EngineWork
 	// Damage receives the lost records that the engine finds; nil if the engine does not report
@@ -77,8 +80,10 @@ type Runtime struct {
 	instance  uint64 // of the data directory
 	start     uint64 // of the process
 	engine    *watchedEngine
-	work      *EngineWork // nil: the engine has no background work
-	damage    *Damage     // nil: the engine does not report damage
+	work      *EngineWork  // nil: the engine has no background work
+	damage    *Damage      // nil: the engine does not report damage
+	log       storage.Log  // may be nil
+	syncing   atomic.Int32 // running calls of log.Flush
 	transport Transport
 	logger    *slog.Logger
 	tracer    Tracer // nil: no tracing
@@ -117,7 +122,7 @@ type Runtime struct {
 func New(o Options) (*Runtime, error) {
 	engine := newWatchedEngine(o.Engine)
 	r := &Runtime{
-		self: o.Node.Self, instance: o.Node.Instance, engine: engine, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
+		self: o.Node.Self, instance: o.Node.Instance, engine: engine, log: o.Log, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
 		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(),
 		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
 		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(),

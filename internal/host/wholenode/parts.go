@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/server/grpcapi"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
@@ -56,6 +57,7 @@ type Parts struct {
 	start    uint64             // names this start
 	delay    time.Duration      // for which stop still answers clients
 	kept     *storage.Kept      // the tables that were kept at the start; nil: none
+	pollers  *poll.Group        // read the connections of peers and of clients of Redis
 	tracer   *tracing.Tracer    // nil if tracing is off
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
@@ -153,7 +155,8 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 		o.Tracer = p.tracer
 	}
 	o.Connect = func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
-		peers, err := s.newPeers(h, mono)
+		p.pollers = newPollers(h.EndRound)
+		peers, err := s.newPeers(h, mono, p.pollers)
 		p.Peers = peers
 		return peers, err
 	}
@@ -172,7 +175,7 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
 	o.Discard, o.OnKept = s.discard, p.noteKept
-	o.MayLog = s.hasEndedUpgrade
+	o.MayLog, o.OnLog = s.hasEndedUpgrade, func(l storage.Log) { r.Log = l }
 	return o
 }
 
@@ -217,7 +220,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	}
 	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe, connections.Clients)
 	p.redis = redis.New(redis.Options{
-		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.Runtime, Pollers: p.pollers, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
 	})
@@ -289,6 +292,7 @@ func (p *Parts) stop() error {
 	err := p.Runtime.Stop() // answers all requests that are left
 	p.grpc.Close()
 	p.redis.Close()
+	p.pollers.Close()
 	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
 	httpErr := p.http.Stop(closing) // not earlier, because peers may send their messages over HTTP

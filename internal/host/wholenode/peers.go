@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/grpcstream"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
@@ -21,7 +22,7 @@ type Peers struct {
 	HTTP *httpjson.Server
 }
 
-func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration) (*Peers, error) {
+func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers *poll.Group) (*Peers, error) {
 	streams := grpcstream.Carrier() // also for nodes of the first release, which do not understand frames
 	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.DistanceTo, &streams), "grpc": streams, "http": httpjson.Carrier()}
 	t, err := transport.New(transport.Options{
@@ -31,7 +32,7 @@ func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration) (*Peers
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{Transport: t, TCP: tcpframes.NewServer(t), GRPC: grpcstream.NewServer(t), HTTP: httpjson.NewServer(t, s.logger)}, nil
+	return &Peers{Transport: t, TCP: tcpframes.NewServer(t, pollers), GRPC: grpcstream.NewServer(t), HTTP: httpjson.NewServer(t, s.logger)}, nil
 }
 
 // Close closes all connections.

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 )
@@ -43,7 +44,7 @@ func (s *Service) withTLS(l net.Listener) net.Listener {
 	case s.options.PeerRule.Plain:
 		return mux.OptionalTLS(l, s.forUsers(s.certs.Server()))
 	}
-	return tls.NewListener(l, s.forUsers(s.certs.Server()))
+	return tls.NewListener(frame.ListenerBelowTLS(l), s.forUsers(s.certs.Server()))
 }
 
 // checkCertificate warns if others will refuse the certificate, because it is for another host.
@@ -94,7 +95,7 @@ func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil || s.certs == nil {
 		return conn, err
 	}
-	secure, err := s.certs.Client(ctx, conn, addr)
+	secure, err := s.certs.Client(ctx, frame.BelowTLS(conn), addr)
 	switch {
 	case s.options.PeerRule.Plain && certs.IsPlain(err):
 		return s.dial(ctx, addr)

@@ -7,9 +7,9 @@ import (
 	"io"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
 )
 
@@ -45,9 +45,12 @@ type Conn struct {
 	// Writes has a step for each write that may wait for the other side. It may be nil, and must be set before the first write.
 	Writes *watchdog.Watchdog
 
-	unframed   bool    // messages are sent without their length
-	socket     *socket // nil if writes without waiting are not possible
-	readSocket bool    // read from socket, because no data is buffered in Conn
+	unframed   bool     // messages are sent without their length
+	socket     *socket  // nil if writes without waiting are not possible
+	readSocket bool     // read from socket, because no data is buffered in Conn
+	records    *records // below TLS; nil without TLS, or if socket is nil
+	decrypted  bool     // package tls has returned all data that it can
+	encrypted  bool     // the rest that SendAtOnce has returned is in records
 	in         Reader
 	out        []byte // the frame that is being sent; its memory is reused
 
@@ -56,23 +59,69 @@ type Conn struct {
 
 // NewConn returns a Conn that accepts messages of up to most bytes.
 func NewConn(c net.Conn, most int) *Conn {
-	conn := &Conn{Conn: c, socket: socketOf(c)}
+	conn := newConn(c, false)
 	conn.in = Reader{From: source{conn}, Most: most}
 	return conn
 }
 
 // NewUnframed returns a Conn for a protocol without frames. The caller reads the data from Source, and a Sender
 // sends what the caller gives to Use.
-func NewUnframed(c net.Conn) *Conn { return &Conn{Conn: c, unframed: true, socket: socketOf(c)} }
+func NewUnframed(c net.Conn) *Conn { return newConn(c, true) }
+
+func newConn(c net.Conn, unframed bool) *Conn {
+	if r := takeRecords(c); r != nil {
+		return &Conn{Conn: c, unframed: unframed, socket: r.socket, records: r}
+	}
+	return &Conn{Conn: c, unframed: unframed, socket: socketOf(c)}
+}
 
 // Source returns a reader of the received data, which is the fastest one. It must not be used together with Next.
 func (c *Conn) Source() io.Reader { return source{c} }
 
-// Socket returns the socket of a connection with plain TCP, or nil.
-func (c *Conn) Socket() syscall.RawConn { return c.socket.raw() }
+// Poll lets a poller call read when the connection has data: see poll.Group.Watch. It returns nil if that is not possible.
+func (c *Conn) Poll(pollers *poll.Group, read func()) *poll.Watch {
+	closer, ok := c.Conn.(interface{ OnClose(func()) })
+	if !ok || c.socket == nil || pollers == nil {
+		return nil
+	}
+	w := pollers.Watch(c.socket.raw(), read)
+	if w != nil {
+		closer.OnClose(w.Closed)
+	}
+	return w
+}
 
-// ReadNow reads from Socket without waiting. It returns 0 and no error if there is no data.
-func (c *Conn) ReadNow(b []byte) (int, error) { return c.socket.readAtOnce(b) }
+// ReadNow reads from a polled connection without waiting. It returns 0 and no error if there is no data.
+func (c *Conn) ReadNow(b []byte) (int, error) {
+	if c.records == nil {
+		return c.socket.readAtOnce(b)
+	}
+	mode := readsNow
+	if c.HasBuffered() { // so that one busy connection does not keep the poller
+		mode = readsNoMore
+	}
+	n, more, err := c.records.readAtOnce(c.Conn, b, mode)
+	c.decrypted = !more
+	return n, err
+}
+
+// HasBuffered reports whether package tls may have data that no poller would report. ReadNow returns it.
+func (c *Conn) HasBuffered() bool { return c.records != nil && !c.decrypted }
+
+// ReceiveNow is ReadNow for Next, and must be called only while More is false. full says that more data may have arrived.
+func (c *Conn) ReceiveNow() (full bool, err error) {
+	r, size := &c.in, 0
+	if r.end-r.begin >= lengthBytes {
+		if size, err = r.NextSize(); err != nil {
+			return false, err
+		}
+	}
+	r.rewind(lengthBytes)
+	r.reserve(lengthBytes + size)
+	n, err := c.ReadNow(r.buf[r.end:])
+	r.end += n
+	return r.end == len(r.buf), err
+}
 
 // Use makes b the next message of an unframed Conn, in place of Alloc. The caller must not change b until it is
 // sent.
@@ -93,7 +142,8 @@ func (s source) Read(b []byte) (int, error) {
 		return c.socket.Read(b)
 	}
 	buffered, ok := c.Conn.(interface{ Buffered() int })
-	c.readSocket = c.socket != nil && (!ok || buffered.Buffered() == 0)
+	c.decrypted = false
+	c.readSocket = c.socket != nil && c.records == nil && (!ok || buffered.Buffered() == 0)
 	return c.Read(b)
 }
 
@@ -144,7 +194,16 @@ func (c *Conn) Prompt() bool { return c.socket != nil }
 // SendAtOnce sends as much of the message as possible without waiting. It returns the rest of the frame,
 // which the caller must pass to Finish.
 func (c *Conn) SendAtOnce() (rest []byte) {
-	if rest = c.out[c.socket.writeAtOnce(c.out):]; len(rest) == 0 {
+	switch rest = c.out; {
+	case c.records == nil:
+		rest = rest[c.socket.writeAtOnce(rest):]
+	case len(rest) <= watchedBytes:
+		all, err := c.records.sendAtOnce(c.Conn, rest) // Finish meets the error again
+		if c.encrypted = !all && err == nil; all {
+			rest = nil
+		}
+	}
+	if len(rest) == 0 {
 		c.trim()
 	}
 	return rest
@@ -165,6 +224,26 @@ func (c *Conn) Finish(rest []byte) error {
 		}
 	}
 	return nil
+}
+
+// Write implements net.Conn. It counts as sending.
+func (c *Conn) Write(b []byte) (n int, err error) {
+	if c.records == nil {
+		return c.Conn.Write(b)
+	}
+	for part := range slices.Chunk(b, watchedBytes) {
+		if !c.encrypted {
+			_, err = c.records.sendAtOnce(c.Conn, part)
+		}
+		if c.encrypted = false; err == nil {
+			err = c.records.finish()
+		}
+		if err != nil {
+			return n, err
+		}
+		n += len(part)
+	}
+	return n, nil
 }
 
 // trim releases the memory of the last frame if it is large.
@@ -218,12 +297,7 @@ func (r *Reader) More() bool {
 
 // Peek reads until there are n bytes, and returns them. The next call returns them again.
 func (r *Reader) Peek(n int) ([]byte, error) {
-	if r.begin == r.end {
-		r.begin, r.end = 0, 0
-		if len(r.buf) > maxReadBuffer && n <= maxReadBuffer {
-			r.buf = nil // it was needed for a large message
-		}
-	}
+	r.rewind(n)
 	for r.end-r.begin < n {
 		r.reserve(n)
 		got, err := r.From.Read(r.buf[r.end:])
@@ -236,6 +310,16 @@ func (r *Reader) Peek(n int) ([]byte, error) {
 		}
 	}
 	return r.buf[r.begin : r.begin+n], nil
+}
+
+// rewind uses an empty buffer from its start. n is the number of bytes that the caller needs.
+func (r *Reader) rewind(n int) {
+	if r.begin == r.end {
+		r.begin, r.end = 0, 0
+		if len(r.buf) > maxReadBuffer && n <= maxReadBuffer {
+			r.buf = nil // it was needed for a large message
+		}
+	}
 }
 
 // reserve ensures that the buffer has free space. n is the number of bytes that the caller needs. The

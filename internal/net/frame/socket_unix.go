@@ -49,12 +49,7 @@ func socketOf(c net.Conn) *socket {
 	return s
 }
 
-func (s *socket) raw() syscall.RawConn {
-	if s == nil {
-		return nil
-	}
-	return s.conn
-}
+func (s *socket) raw() syscall.RawConn { return s.conn }
 
 // do calls read or write without waiting. It returns false if the caller has to wait.
 func (t *transfer) do(call func(fd int, b []byte) (int, error), fd uintptr) bool {

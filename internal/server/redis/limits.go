@@ -34,14 +34,6 @@ const (
 	// have arrived. Otherwise a few connections could fill its queues.
 	maxStarted = 64
 
-	// coresPerPoller is the number of cores for each goroutine that reads many connections. Fewer such goroutines make
-	// larger batches. The other cores are for the loops, the peers and the storage engine.
-	coresPerPoller = 2
-
-	// pollerPatience is the time after which such a goroutine is replaced if it waits, for example for the disk. It is far above
-	// a usual round.
-	pollerPatience = 10 * time.Millisecond
-
 	// maxRecent limits the keys whose latest writes a connection remembers, each in about 200 bytes. recentFor limits the
 	// time. It is shorter than the cluster takes to forget a write: requests for a forgotten one fail while any member is down.
 	maxRecent = 256

@@ -5,25 +5,13 @@ import (
 	"time"
 )
 
-// One goroutine at a time reads the commands of a connection. With plain TCP on Linux that is a poller, which reads many
-// connections, and calls Process once for all of them. With TLS and on other systems, each connection has its own goroutine.
+// One goroutine at a time reads the commands of a connection. On Linux that is a poller, which reads many
+// connections, and calls Process once for all of them. On other systems, each connection has its own goroutine.
 // Before the goroutine waits for anything, it must call beforeWait. If it is delayed without knowing that before, as by the
-// disk in Process, the poller goes on without it after pollerPatience.
+// disk in Process, the poller goes on without it.
 
 // errQuit ends a session after QUIT.
 var errQuit = errors.New("the client has quit")
-
-// startPolling lets a poller read the connection, if that is possible.
-func (t *session) startPolling() {
-	conn, ok := t.conn.Conn.(interface{ OnClose(func()) })
-	socket := t.conn.Socket()
-	if !ok || socket == nil {
-		return
-	}
-	if t.polled = t.server.pollers.Watch(socket, t.resume); t.polled != nil {
-		conn.OnClose(t.polled.Closed)
-	}
-}
 
 // resume reads a connection that has rested.
 func (t *session) resume() { t.receive(t.in.fillOnce(t.server.buffers.get(), t.conn.ReadNow)) }
@@ -31,6 +19,11 @@ func (t *session) resume() { t.receive(t.in.fillOnce(t.server.buffers.get(), t.c
 // receive executes commands until the connection rests or ends. err is that of the latest read.
 func (t *session) receive(err error) {
 	for err == nil {
+		if t.in.isEmpty() && t.polled != nil && t.conn.HasBuffered() {
+			t.server.buffers.put(t.in.release())
+			err = t.in.fillOnce(t.server.buffers.get(), t.conn.ReadNow)
+			continue
+		}
 		if t.in.isEmpty() && t.rest() {
 			return
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -33,6 +32,7 @@ type Peers interface {
 type Options struct {
 	Backend     rules.Pipeline
 	Peers       Peers
+	Pollers     *poll.Group // whose rounds end with the work of Backend.Process; nil: each connection has a goroutine
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
 	Users       *users.Guard      // nil: clients may do everything
@@ -58,7 +58,6 @@ type Server struct {
 	scripts   *script.Engine
 	needs     needs
 	conns     *frame.Server
-	pollers   *poll.Group
 	buffers   buffers
 	open      rules.Sessions[*session]
 	lastID    atomic.Int64 // of a session
@@ -79,7 +78,6 @@ func New(o Options) *Server {
 	s.catalogue = newCatalogue()
 	s.scripts = script.NewEngine(s.catalogue.specs)
 	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
-	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, o.Backend.Process)
 	s.conns = frame.NewAsyncServer(s.serve)
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	ctx, stop := context.WithCancel(context.Background())
@@ -103,7 +101,6 @@ func (s *Server) Leave() {
 // Close closes all connections and waits for their goroutines. The backend must have answered all requests.
 func (s *Server) Close() {
 	s.conns.Close()
-	s.pollers.Close()
 	s.batches.Wait()
 	s.broker.Close()
 	s.stop()

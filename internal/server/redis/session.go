@@ -13,9 +13,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -103,7 +103,7 @@ func (s *Server) serve(conn net.Conn, ended func()) {
 		t.end()
 		return
 	}
-	t.startPolling()
+	t.polled = t.conn.Poll(s.Pollers, t.resume)
 	t.receive(t.in.fill(1)) // the listener has read the first bytes, so no poller would report them
 }
 

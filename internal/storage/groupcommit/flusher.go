@@ -50,16 +50,19 @@ type completion struct {
 	done func(error)
 }
 
-// Flusher has the groups that are not written yet. Callers must hold Options.Lock, except for Run and Close.
+// Flusher has the groups that are not written yet. Callers must hold Options.Lock, except for Run, Hold, Flush and Close.
 type Flusher[T any] struct {
 	o          Options[T]
 	queue      []*Group[T] // oldest first
 	buffered   int         // bytes in the queue
 	closing    bool
+	writing    bool // a goroutine writes the oldest group, or calls its done functions
 	stalls     storage.Stalls
 	work       sync.Cond    // is signalled when the flusher may have something to do
 	spaceFreed sync.Cond    // is signalled when commits that wait for space must check again
 	pending    atomic.Int64 // completions whose done function has not returned; grows only with the lock
+	held       atomic.Bool  // a call of Flush will follow
+	speed      speed
 	ended      chan struct{}
 }
 
@@ -79,10 +82,11 @@ func (f *Flusher[T]) WaitForSpace(size int, fits func(size int) bool) error {
 			return err
 		case f.buffered > 0 && f.buffered+size > maxBuffered:
 			f.queue[len(f.queue)-1].spaceWanted = true
-			f.work.Signal()
 		case fits == nil || fits(size):
 			return nil
 		}
+		f.held.Store(false) // the caller of Hold may be the one that waits here
+		f.work.Signal()
 		if !waited {
 			f.stalls.Count++
 		}
@@ -131,7 +135,9 @@ func (f *Flusher[T]) Complete(d core.Durability, err error, done func(error)) (l
 	g.done = append(g.done, completion{err, done})
 	g.Sync = g.Sync || d == core.Sync
 	f.pending.Add(1)
-	f.work.Signal()
+	if !f.held.Load() {
+		f.work.Signal()
+	}
 	return true
 }
 
@@ -147,9 +153,41 @@ func (f *Flusher[T]) Stalls() storage.Stalls { return f.stalls }
 // Run writes groups until Close.
 func (f *Flusher[T]) Run() {
 	defer close(f.ended)
-	for g := f.next(); g != nil; g = f.next() {
-		f.o.Write(g)
-		f.finish(g)
+	f.o.Lock.Lock()
+	defer f.o.Lock.Unlock()
+	for !f.closing || f.writing || len(f.queue) > 0 {
+		if f.writing || !f.hasDueGroup() || f.held.Load() && !f.closing {
+			f.work.Wait()
+			continue
+		}
+		f.writing = true
+		f.o.Lock.Unlock()
+		runtime.Gosched() // concurrent commits join the group
+		f.o.Lock.Lock()
+		f.writeOldest()
+	}
+}
+
+// Hold implements storage.Log.
+func (f *Flusher[T]) Hold() {
+	if f.speed.isFast() {
+		f.held.Store(true)
+	}
+}
+
+// Flush implements storage.Log.
+func (f *Flusher[T]) Flush() {
+	if !f.held.Swap(false) {
+		return
+	}
+	f.o.Lock.Lock()
+	defer f.o.Lock.Unlock()
+	if !f.writing && f.hasDueGroup() && f.queue[0].bytes < f.o.FlushBytes {
+		f.writing = true
+		f.writeOldest()
+	}
+	if f.hasDueGroup() || f.closing {
+		f.work.Signal()
 	}
 }
 
@@ -162,24 +200,6 @@ func (f *Flusher[T]) Close() {
 	<-f.ended
 }
 
-// next waits for the next group. It returns nil after the last one. It yields the processor once, so that concurrent commits
-// can join the group.
-func (f *Flusher[T]) next() *Group[T] {
-	f.o.Lock.Lock()
-	defer f.o.Lock.Unlock()
-	for !f.hasDueGroup() {
-		if f.closing {
-			return nil
-		}
-		f.work.Wait()
-	}
-	f.o.Lock.Unlock()
-	runtime.Gosched()
-	f.o.Lock.Lock()
-	f.queue[0].flushing = true
-	return f.queue[0]
-}
-
 // hasDueGroup reports whether the oldest group must be written without waiting for more batches.
 func (f *Flusher[T]) hasDueGroup() bool {
 	if len(f.queue) != 1 {
@@ -189,8 +209,16 @@ func (f *Flusher[T]) hasDueGroup() bool {
 	return g.Sync || g.spaceWanted || len(g.done) > 0 || g.bytes >= f.o.FlushBytes
 }
 
-// finish removes a written group from the queue, and calls its done functions.
-func (f *Flusher[T]) finish(g *Group[T]) {
+// writeOldest writes the oldest group, and calls its done functions. The caller has set f.writing, and holds the lock, which is
+// unlocked meanwhile.
+func (f *Flusher[T]) writeOldest() {
+	g := f.queue[0]
+	g.flushing = true
+	f.o.Lock.Unlock()
+	began := time.Now()
+	if f.o.Write(g); g.Sync && g.bytes > 0 {
+		f.speed.observe(time.Since(began))
+	}
 	failure := f.o.Failed()
 	f.o.Lock.Lock()
 	f.queue = slices.Delete(f.queue, 0, 1)
@@ -205,4 +233,6 @@ func (f *Flusher[T]) finish(g *Group[T]) {
 		c.done(c.err)
 		f.pending.Add(-1)
 	}
+	f.o.Lock.Lock()
+	f.writing = false
 }

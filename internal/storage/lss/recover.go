@@ -36,6 +36,7 @@ func Open(o Options) (*Engine, error) {
 		return nil, fmt.Errorf("lss: %w", cmp.Or(e.failed(), err)) // later errors are consequences of the first one
 	}
 	go e.flusher.Run()
+	o.OnLog(e.flusher)
 	go e.files.run(e.manageFiles)
 	go e.merger.run(e.mergeAndScrub)
 	e.files.signal()

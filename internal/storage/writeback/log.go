@@ -91,6 +91,9 @@ func (l *Log) check(err error) {
 	}
 }
 
+// Flusher returns the flusher of the log.
+func (l *Log) Flusher() storage.Log { return l.flusher }
+
 // HasBegun reports whether the log has got a commit. It must then get all later ones.
 func (l *Log) HasBegun() bool { return l.begun.Load() }
 

@@ -3,6 +3,8 @@ package mux
 import (
 	"crypto/tls"
 	"net"
+
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // tlsRecord is the first byte of each connection with TLS. No other protocol of a node begins with it.
@@ -39,7 +41,7 @@ func (u *undecided) decide() (c net.Conn, head []byte, err error) {
 		return nil, nil, err
 	}
 	if head[0] == tlsRecord {
-		return tls.Server(&replaying{u.Conn, head}, u.config), nil, nil
+		return tls.Server(&replaying{frame.BelowTLS(u.Conn), head}, u.config), nil, nil
 	}
 	return u.Conn, head, nil
 }

@@ -30,7 +30,7 @@ func protocol(distanceTo func(addr string) core.Distance, older *transport.Carri
 }
 
 func serve(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {
-	s := NewServer(t)
+	s := NewServer(t, nil)
 	return transporttest.Go(tb, func() error { return s.Serve(ln) }, s.Close)
 }
 

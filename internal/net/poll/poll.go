@@ -20,7 +20,7 @@ const maxSpare = 64
 // Group has some pollers, which start with their first connections. It is safe for concurrent use.
 type Group struct {
 	patience   time.Duration
-	afterRound func()
+	afterRound func() (again bool)
 	running    sync.WaitGroup // all goroutines
 	toSpare    chan *poller   // spare goroutines wait for it
 	spare      atomic.Int32   // their number
@@ -34,7 +34,8 @@ type Group struct {
 
 // NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data. If that
 // call or the read of a connection takes longer than once or twice the patience, the poller continues on another goroutine.
-func NewGroup(n int, patience time.Duration, afterRound func()) *Group {
+// If afterRound returns true, it is called again soon, even if no connection has data.
+func NewGroup(n int, patience time.Duration, afterRound func() (again bool)) *Group {
 	g := &Group{patience: patience, afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
 	g.endSpare = sync.OnceFunc(func() { close(g.closed) })
 	return g
@@ -122,13 +123,14 @@ type poller struct {
 	// calls has a step for each call of read and of afterRound. Whoever ends the step decides where the poller continues.
 	calls *watchdog.Watchdog
 
-	mu      sync.Mutex // guards watches
-	watches map[int32]*Watch
+	mu        sync.Mutex // guards the fields below
+	watches   map[int32]*Watch
+	preferred []*Watch
 }
 
 // run is the goroutine of the poller, until a call keeps it or the group is closed.
 func (p *poller) run() {
-	for ok := true; ok; p.ready, ok = p.sockets.wait() {
+	for again, ok := false, true; ok; ok = p.beginRound(again) {
 		for reads := 1; len(p.ready) > 0; reads++ {
 			w := p.find(p.ready[0])
 			p.ready = p.ready[1:]
@@ -144,10 +146,30 @@ func (p *poller) run() {
 			}
 		}
 		call := p.calls.Begin()
-		if p.group.afterRound(); !p.calls.End(call) {
+		if again = p.group.afterRound(); !p.calls.End(call) {
+			for again {
+				again = p.group.afterRound()
+			}
 			return
 		}
 	}
+}
+
+// beginRound finds the sockets of the next round. It waits for one, unless atOnce is set. It returns false if the group is closed.
+func (p *poller) beginRound(atOnce bool) (ok bool) {
+	if atOnce {
+		p.ready, ok = p.sockets.readyNow(), true
+	} else {
+		p.ready, ok = p.sockets.wait()
+	}
+	if len(p.ready) == maxReady { // thousands may wait for their turn
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for _, w := range p.preferred {
+			p.ready = append(p.ready, w.fd)
+		}
+	}
+	return ok
 }
 
 // leave leaves the present goroutine to a call, and continues on another one. It does nothing if the call has ended.
@@ -181,6 +203,7 @@ func (p *poller) find(fd int32) *Watch {
 func (p *poller) remove(w *Watch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.preferred = slices.DeleteFunc(p.preferred, func(other *Watch) bool { return other == w })
 	if p.watches[w.fd] == w { // a newer connection may have the number of a closed one
 		delete(p.watches, w.fd)
 	}
@@ -215,6 +238,15 @@ func (w *Watch) resume(call watchdog.Step) bool {
 		_ = w.poller.sockets.remove(w.conn) // a closed socket was removed by the system
 	}
 	return false
+}
+
+// Prefer lets the poller read the connection in each round in which it has data, however many others have data too.
+func (w *Watch) Prefer() {
+	if w != nil {
+		w.poller.mu.Lock()
+		defer w.poller.mu.Unlock()
+		w.poller.preferred = append(w.poller.preferred, w)
+	}
 }
 
 // IsShared reports whether the present goroutine is that of the poller. Then a call of afterRound follows soon.

@@ -28,11 +28,12 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	events := make(chan string, 1000)
 	read := false // in this round
-	return fixtureOf(t, events, NewGroup(1, time.Hour, func() {
+	return fixtureOf(t, events, NewGroup(1, time.Hour, func() bool {
 		if read {
 			events <- "round"
 		}
 		read = true // a poller begins with an empty round
+		return false
 	}))
 }
 
@@ -175,11 +176,12 @@ func TestDetachedConnectionDelaysNoOther(t *testing.T) {
 func TestCallsThatWaitDelayNoOtherConnection(t *testing.T) {
 	events, release := make(chan string, 1000), make(chan struct{})
 	var roundWaits atomic.Bool
-	f := fixtureOf(t, events, NewGroup(1, time.Millisecond, func() {
+	f := fixtureOf(t, events, NewGroup(1, time.Millisecond, func() bool {
 		if roundWaits.Swap(false) {
 			events <- "waits"
 			<-release
 		}
+		return false
 	}))
 	slow, other := f.connect(func(*Watch) { <-release }), f.connect(nil)
 	slow.send("ab")

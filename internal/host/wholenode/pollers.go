@@ -1,0 +1,22 @@
+package wholenode
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
+)
+
+const (
+	// coresPerPoller is the number of cores for each goroutine that reads many connections. Fewer such goroutines make larger
+	// batches. The other cores are for busy shards, the other protocols, and the background work of the storage engine.
+	coresPerPoller = 2
+
+	// pollerPatience is the time after which such a goroutine is replaced if it waits, for example for the disk. It is far above
+	// a usual round.
+	pollerPatience = 10 * time.Millisecond
+)
+
+func newPollers(endRound func() (again bool)) *poll.Group {
+	return poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, endRound)
+}
