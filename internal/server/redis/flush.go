@@ -97,7 +97,7 @@ func retryForFlush(request func() (core.Result, error)) error {
 		case err != nil, r.Code == core.CodeOK:
 			return err
 		case try == flushTries, r.Code == core.CodeStopped:
-			return fmt.Errorf("%v: %w", r.Code, r.Code.Info().Err)
+			return r.Code.Info().Err
 		}
 		<-time.After(flushPause)
 	}

@@ -47,6 +47,7 @@ func withPages(t *testing.T, size int, free int64, test func(p *pages)) {
 			Backend: p, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Second},
 		})
+		t.Cleanup(p.server.broker.Close)
 		p.server.memory.Add(p.others)
 		p.server.arriving.Add(p.others)
 		t.Cleanup(func() { // after the connections were closed

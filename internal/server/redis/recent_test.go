@@ -82,6 +82,7 @@ func withRecorder(t *testing.T, test func(c *recorded)) {
 			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
+		t.Cleanup(s.broker.Close)
 		here, there := net.Pipe()
 		var all sync.WaitGroup
 		defer all.Wait()

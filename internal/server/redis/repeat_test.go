@@ -41,6 +41,7 @@ func TestOverload(t *testing.T) {
 		Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 		Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 	})
+	t.Cleanup(s.broker.Close)
 	here, there := net.Pipe()
 	done := make(chan struct{})
 	go func() {

@@ -65,6 +65,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
+		t.Cleanup(b.server.broker.Close)
 		go b.server.serve(there, func() {})
 		test(b)
 		b.wantWaiting(0)

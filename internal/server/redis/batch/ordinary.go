@@ -74,7 +74,6 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		case readsFirst && q.needsClock() && !q.fromOwner:
 			q.known = nil
 		case n == 0:
-			q.jobs[0].reply = onekey.TooManyWrites()
 			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
 		case readsFirst && len(steps) == 0 && q.fresh > 0 && (!q.unconfirmed || !mayWrite(q.jobs[:n])):
 			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(core.CodeOK)}); q.fresh == 0 {
@@ -108,7 +107,7 @@ func (q *Ordinary) clock() int64 {
 }
 
 // record runs the jobs at the front that can share a write, and returns their steps and their number. That is 0 if the first
-// job exceeds the limits of a transaction.
+// job exceeds the limits of a transaction, or aborts without a read. Its reply then says why.
 func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.Step, n int) {
 	q.wall = began.Wall
 	env, readsFirst := q.newEnv(), q.jobs[0].readsFirst()
@@ -124,10 +123,13 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 		}
 		if readsFirst {
 			v, j.reply = j.Apply(v, env)
-		} else {
-			j.Record(env)
+		} else if j.reply = j.Record(env); j.reply.Aborts {
+			break
 		}
 		r := env.Recording
+		if r.Full {
+			j.reply = onekey.TooManyWrites()
+		}
 		tooLargeToShare := len(r.Steps) > maxSharedSteps || r.Bytes > maxSharedBytes
 		if r.Full || n > 0 && tooLargeToShare {
 			break

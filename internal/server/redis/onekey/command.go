@@ -52,10 +52,12 @@ func (c *Command) Keys() [][]byte {
 	return append([][]byte{c.Key}, c.Others...)
 }
 
-// Record adds the writes of a command without Branches to env.Recording. That needs no value.
-func (c *Command) Record(env Env) {
+// Record adds the writes of a command without Branches to env.Recording. That needs no value. The reply means
+// something only if it aborts, as for a message that cannot be published.
+func (c *Command) Record(env Env) Reply {
 	env.onlyRecord = true
-	c.Apply(core.GuardedValue{}, env)
+	_, reply := c.Apply(core.GuardedValue{}, env)
+	return reply
 }
 
 // Same reports whether v still is the stored value, which has a version unless it is missing.
