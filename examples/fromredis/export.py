@@ -1,4 +1,4 @@
-"""Prints the strings, sets and hashes of a Redis database as lines for dynamo import."""
+"""Prints the strings, sets, sorted sets and hashes of a Redis database as lines for dynamo import."""
 
 import json
 import sys
@@ -8,6 +8,7 @@ from datetime import datetime, timezone
 
 import redis
 
+FIELDS = {b"string": "value", b"set": "members", b"hash": "fields", b"zset": "scores"}
 READ = {b"string": "GET", b"set": "SMEMBERS", b"hash": "HGETALL"}
 
 
@@ -23,8 +24,10 @@ def as_base64(data):
 def convert(data, each):
     if isinstance(data, bytes):
         return each(data)
+    if isinstance(data, float):
+        return str(data)  # JSON has no infinite numbers
     if isinstance(data, dict):
-        return {each(name): each(value) for name, value in data.items()}
+        return {each(name): convert(value, each) for name, value in data.items()}
     return [each(member) for member in data]
 
 
@@ -36,8 +39,9 @@ def field(name, data):
 
 
 def line(db, key, kind, content, millis):
-    name = {b"string": "value", b"set": "members", b"hash": "fields"}[kind]
-    out = {**field("key", key), "db": db, **field(name, content)}
+    if kind == b"zset":
+        content = dict(content)
+    out = {**field("key", key), "db": db, **field(FIELDS[kind], content)}
     if millis >= 0:
         out["expires"] = datetime.fromtimestamp(time.time() + millis / 1000, timezone.utc).isoformat()
     return json.dumps(out)
@@ -52,6 +56,9 @@ def export_page(source, db, keys):
     for key, kind in zip(keys, types.execute()):
         if kind in READ:
             reads.execute_command(READ[kind], key).pttl(key)
+            wanted.append((key, kind))
+        elif kind == b"zset" and db != 0:
+            reads.zrange(key, 0, -1, withscores=True).pttl(key)
             wanted.append((key, kind))
         elif kind != b"none":
             print(f"left out: the {kind.decode()} {key!r}", file=sys.stderr)

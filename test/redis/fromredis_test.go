@@ -40,7 +40,7 @@ func asArguments(words []string) (args []any) {
 	return args
 }
 
-// checkCopy checks that a copy has the strings, sets and hashes of a database, and that the same ones expire.
+// checkCopy checks that a copy has the keys of a database whose types it can have, and that the same ones expire.
 func checkCopy(t *testing.T, original, copied *redis.Client) {
 	t.Helper()
 	content := func(c *redis.Client) map[string]string {
@@ -52,6 +52,10 @@ func checkCopy(t *testing.T, original, copied *redis.Client) {
 				all[key] = fmt.Sprint(hours, c.Get(ctx, key).Val())
 			case "set":
 				all[key] = fmt.Sprint(hours, slices.Sorted(slices.Values(c.SMembers(ctx, key).Val())))
+			case "zset":
+				if c.Options().DB != 0 {
+					all[key] = fmt.Sprint(hours, c.ZRangeWithScores(ctx, key, 0, -1).Val())
+				}
 			case "hash":
 				all[key] = fmt.Sprint(hours, c.HGetAll(ctx, key).Val())
 			}
@@ -75,6 +79,7 @@ func TestCopyOnce(t *testing.T) {
 		for i := range 600 { // more than a page
 			send(t, c, fmt.Sprint("SET key", i, " ", db))
 		}
+		send(t, c, []string{"SET z 1", "ZADD z 0.1 a -inf \xff"}[db])
 		send(t, c, "SAVE")
 	}
 	for _, source := range []string{running, startRedis(t, "--dir", dir)} {
@@ -82,7 +87,7 @@ func TestCopyOnce(t *testing.T) {
 		for db := range 2 {
 			pipe := fmt.Sprintf("python3 %sexport.py 'unix://%s?db=%d' | %s import --addr %s", recipe, source, db, program, node)
 			out := run(t, exec.CommandContext(t.Context(), "sh", "-c", pipe), "PYTHONPATH="+filepath.Join(os.Getenv("REDIS_CLIENTS"), "python"))
-			if want := "left out: the list b'l'\nkeys that were left out: 1\n606 keys written\n"; out != want {
+			if want := "left out: the list b'l'\nkeys that were left out: 1\n607 keys written\n"; out != want {
 				t.Errorf("%s prints %q; want %q", pipe, out, want)
 			}
 			checkCopy(t, connect(t, "unix", source, db), connect(t, "tcp", node, db))
@@ -117,15 +122,17 @@ func TestFilterOfRedisShake(t *testing.T) {
 			"PERSIST b", "INCRBYFLOAT d 0.5", "HINCRBYFLOAT h f 0.5", "HINCRBY h n 2", "SADD s 1 2 3 4 5", "SADD popped 1 2 3", "SPOP popped", "SPOP popped 2",
 			"EVAL redis.call('incr','i');return(redis.call('incr','j')) 0", "UNLINK j")
 		check(rewritten, "SET f 1 NX", "SET f 2 xx", "SETNX g 1", "HSETNX h g 1", "MSETNX k 1 m 2", "SMOVE s t 1")
-		check(leftOut, "RPUSH l a b", "LPOP l", "ZADD z 1 a", "GEOADD p 1 1 a", "XADD x * a 1", "PUBLISH news a")
-		if db == 0 {
-			check(works, "RENAME k n")
-			check(rewritten, "RENAMENX m o")
-		} else {
+		check(leftOut, "RPUSH l a b", "LPOP l", "XADD x * a 1", "PUBLISH news a")
+		check([]string{leftOut, works}[db], "ZADD z 1 a", "GEOADD p 1 1 a")
+		check(works, "RENAME k n")
+		check(rewritten, "RENAMENX m o")
+		if db != 0 {
 			check(works, "APPEND a x", "SETRANGE a 0 y")
 		}
 		checkCopy(t, source, target)
-		check(ends, [][]string{{"APPEND a x", "SETRANGE a 0 y"}, {"RENAME k n", "RENAMENX m o"}}[db]...)
+		if db == 0 {
+			check(ends, "APPEND a x", "SETRANGE a 0 y")
+		}
 		check(ends, "COPY a q", "MOVE a 2", "SUNIONSTORE u s t", "SETBIT bits 1 1", "PFADD log a", "FLUSHDB")
 	}
 }
@@ -134,7 +141,7 @@ func TestFilterOfRedisShake(t *testing.T) {
 func replay(t *testing.T, commands [][]string, lua, target *redis.Client) string {
 	fate := works
 	for _, command := range commands {
-		filtered := filter(t, lua, command)
+		filtered := filter(t, lua, target.Options().DB, command)
 		t.Logf("Redis sends %q, and the filter %q", command, filtered)
 		switch {
 		case len(filtered) == 0:
@@ -142,7 +149,7 @@ func replay(t *testing.T, commands [][]string, lua, target *redis.Client) string
 		case !slices.EqualFunc(filtered, [][]string{command}, slices.Equal):
 			fate = rewritten
 		}
-		if fate != works && target.Options().DB == 0 && target.Do(t.Context(), asArguments(command)...).Err() == nil {
+		if fate != works && command[0] != "PUBLISH" && target.Options().DB == 0 && target.Do(t.Context(), asArguments(command)...).Err() == nil {
 			t.Errorf("%q needs no filter", command)
 		}
 		for _, c := range filtered {
@@ -155,12 +162,12 @@ func replay(t *testing.T, commands [][]string, lua, target *redis.Client) string
 }
 
 // filter runs the function of shake.toml with the variables that RedisShake gives it, and returns the commands that it sends.
-func filter(t *testing.T, lua *redis.Client, command []string) (out [][]string) {
+func filter(t *testing.T, lua *redis.Client, db int, command []string) (out [][]string) {
 	settings, err := os.ReadFile(recipe + "shake.toml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := `local CMD, DB, sent = string.upper(ARGV[1]), 0, {}
+	script := `local CMD, DB, sent = string.upper(ARGV[1]), ` + fmt.Sprint(db) + `, {}
 		local docs = redis.call("COMMAND", "DOCS", CMD)[2]
 		local GROUP
 		for i = 1, #docs, 2 do
