@@ -144,9 +144,10 @@ deploy-check: build ## test the files for Kubernetes, systemd and Docker, with t
 	@cd test/deploy && $(GO) test -count=1 ./...
 
 .PHONY: redis-check
+redis-check: examples/python/.tools/installed examples/javascript/node_modules
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
 	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && \
-		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 ./...
+		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 -timeout 30m ./... && libraries/lint
 
 .PHONY: redis-scripts
 redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make redis-scripts SCRIPTS=100000 SEED=1

@@ -51,19 +51,29 @@ func TestBothSidesOfACut(t *testing.T) {
 // startDatacentres starts two datacentres with three nodes and three replicas each.
 func startDatacentres(t *testing.T, network *proxy.Network) (eu, us procs.Cluster) {
 	t.Helper()
+	all := startNodes(t, network, "eu", "us")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	listeners, addrs := make([]net.Listener, 6), make([]string, 6)
+	run(t, exec.CommandContext(ctx, program, "layout", "set", "--replicas", "eu=3,us=3", "--wait", "--addr", all[0].Addr))
+	return all[:3], all[3:]
+}
+
+// startNodes starts three nodes with local conditions in each datacentre.
+func startNodes(t *testing.T, network *proxy.Network, datacentres ...string) (all procs.Cluster) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	size := 3 * len(datacentres)
+	listeners, addrs := make([]net.Listener, size), make([]string, size)
 	for i := range listeners {
 		listeners[i] = proxy.Listen(t)
 		addrs[i] = listeners[i].Addr().String()
 	}
-	var all procs.Cluster
 	for i, l := range listeners {
 		n := &procs.Node{ID: fmt.Sprint("node-", i+1), Program: program}
 		n.Args = []string{
-			"serve", "--id", n.ID, "--datacentre", []string{"eu", "us"}[i/3], "--redis-conditions", "local",
-			"--expect", "6", "--join", strings.Join(addrs, ","), "--engine", "memory", "--partitions", "8",
+			"serve", "--id", n.ID, "--datacentre", datacentres[i/3], "--redis-conditions", "local",
+			"--expect", fmt.Sprint(size), "--join", strings.Join(addrs, ","), "--data", t.TempDir(), "--partitions", "8",
 			"--anti-entropy-interval", "2s", "--circuit-breaker-reset-timeout", "1s",
 			"--peer-timeout", "2s", "--request-timeout", "20s", // a busy machine is no fault
 		}
@@ -73,6 +83,5 @@ func startDatacentres(t *testing.T, network *proxy.Network) (eu, us procs.Cluste
 	if err := all.Ready(ctx); err != nil {
 		t.Fatal(err)
 	}
-	run(t, exec.CommandContext(ctx, program, "layout", "set", "--replicas", "eu=3,us=3", "--wait", "--addr", all[0].Addr))
-	return all[:3], all[3:]
+	return all
 }

@@ -5,6 +5,7 @@ module github.com/dynamo-kv/dynamo/test/redis
 go 1.26.0
 
 require (
+	github.com/bsm/redislock v0.10.0
 	github.com/dynamo-kv/dynamo v0.0.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0

@@ -30,7 +30,7 @@ public class JavaFrameworks {
       db.afterPropertiesSet();
 
       logIn(new RedisSessionRepository(db), db);
-      refused("PUBLISH is not supported", () -> logIn(new RedisIndexedSessionRepository(db), db));
+      refused("APPEND is not supported", () -> logIn(new RedisIndexedSessionRepository(db), db));
 
       var settings = RedisCacheConfiguration.defaultCacheConfig().entryTtl(Duration.ofMinutes(1));
       var cache = RedisCacheManager.builder(connections).cacheDefaults(settings).build().getCache("greetings");
@@ -50,7 +50,7 @@ public class JavaFrameworks {
     config.useSingleServer().setAddress(url).setConnectionMinimumIdleSize(1);
     var redisson = Redisson.create(config);
     try {
-      refused("EVAL is not supported", () -> redisson.getRateLimiter("ann").trySetRate(RateType.OVERALL, 3, Duration.ofHours(1)));
+      refused("EVALSHA is not supported", () -> redisson.getRateLimiter("ann").trySetRate(RateType.OVERALL, 3, Duration.ofHours(1)));
       refused("RPUSH is not supported", () -> redisson.getQueue("mail").add("greet"));
     } finally {
       redisson.shutdown();

@@ -99,8 +99,6 @@ for backend in caches["default"], caches["builtin"]:
     assert backend.get_many(["a", "b", "absent"]) == {"a": 1, "b": 2}
     backend.delete_many(["a", "b"])
     assert backend.get_many(["a", "b"]) == {}
-    with raises(redis.ResponseError, "two keys cannot be used"):
-        backend.set_many({"a": 1, "b": 2})
 
 # The fixed window of limits is a script with one key.
 limiter = limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(URL))

@@ -38,6 +38,12 @@ check nil, cache.read("greeting")
 check false, cache.write("once", 1, unless_exist: true)
 check nil, cache.read("once")
 
+# Database 2 has conditions, and the FLUSHDB that clear sends without a namespace.
+guarded = ActiveSupport::Cache::RedisCacheStore.new(url: "#{url}/2")
+check [true, false], Array.new(2) { guarded.write("once", 1, unless_exist: true) }
+guarded.clear
+check nil, guarded.read("once")
+
 Rack::Attack.cache.store = cache
 Rack::Attack.throttle("by address", limit: 3, period: 2**31, &:ip) # so that no period ends during the test
 limited = Rack::MockRequest.new(Rack::Attack.new(->(_) { [200, {}, []] }))

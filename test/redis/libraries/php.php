@@ -1,0 +1,60 @@
+<?php
+// Runs Symfony Lock and Laravel's cache, and two features that fail without an exception. The arguments are the addresses of the nodes.
+
+declare(strict_types=1);
+
+use Illuminate\Cache\Repository;
+use Symfony\Component\Cache\Adapter\RedisAdapter;
+use Symfony\Component\Cache\Adapter\RedisTagAwareAdapter;
+use Symfony\Component\Lock\LockFactory;
+use Symfony\Component\Lock\LockInterface;
+use Symfony\Component\Lock\Store\RedisStore;
+
+foreach (['Illuminate/Cache', 'Illuminate/Redis', 'Symfony/Component/Cache', 'Symfony/Component/Lock'] as $part) {
+    require "$part/autoload.php";
+}
+
+function check(mixed $want, mixed $got): void
+{
+    if ($want !== $got) {
+        throw new Exception('got ' . json_encode($got) . ', want ' . json_encode($want));
+    }
+}
+
+function symfonyLock(string $node): LockInterface
+{
+    return (new LockFactory(new RedisStore(RedisAdapter::createConnection("redis://$node/1"))))->createLock('job', 600);
+}
+
+function laravelCache(string $node, int $database): Repository
+{
+    $settings = ['default' => ['url' => "redis://$node/$database"]];
+    $redis = new Illuminate\Redis\RedisManager(new Illuminate\Container\Container(), 'phpredis', $settings);
+    return new Repository(new Illuminate\Cache\RedisStore($redis));
+}
+
+[$mine, $yours] = [symfonyLock($argv[1]), symfonyLock($argv[2])];
+check([true, false, false], [$mine->acquire(), $yours->acquire(), $yours->acquireRead()]);
+$mine->refresh();
+$mine->release();
+check([true, true, false], [$yours->acquireRead(), $mine->acquireRead(), $mine->acquire()]);
+
+$cache = laravelCache($argv[1], 2);
+$cache->putMany(['a' => 'x', 'b' => 'y'], 600);
+check(['a' => 'x', 'b' => 'y'], $cache->many(['a', 'b']));
+check([true, false], [$cache->add('once', 1, 600), $cache->add('once', 2, 600)]);
+check([true, false], [$cache->lock('lock', 600)->get(), $cache->lock('lock', 600)->get()]);
+$limiter = new Illuminate\Cache\RateLimiter($cache);
+check([1, 2, true], [$limiter->hit('ann', 600), $limiter->hit('ann', 600), $limiter->tooManyAttempts('ann', 2)]);
+check([true, null], [$cache->flush(), $cache->get('a')]);
+
+// In database 1, flush reports success and deletes nothing.
+$cache = laravelCache($argv[2], 1);
+$cache->put('a', 'stale', 600);
+check([true, 'stale'], [$cache->flush(), $cache->get('a')]);
+
+// The script that invalidates a tag uses keys that it does not declare.
+$pool = new RedisTagAwareAdapter(RedisAdapter::createConnection("redis://$argv[3]/3"), 'app');
+$pool->save($pool->getItem('price')->set('stale')->tag('shop'));
+@$pool->invalidateTags(['shop']);
+check('stale', $pool->getItem('price')->get());
