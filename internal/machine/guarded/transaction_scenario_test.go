@@ -31,14 +31,16 @@ type transaction struct {
 	result  batch.Result // its code is 0 until the script has ended
 }
 
-func (c *cluster) begin(source string) *transaction {
+func (c *cluster) begin(source string) *transaction { return c.beginWith("x", "y", source) }
+
+func (c *cluster) beginWith(first, last, source string) *transaction {
 	c.t.Helper()
 	s, line := script.NewEngine(onekey.NewTable()).Load([]byte(source))
 	if line != "" {
 		c.t.Fatal(line)
 	}
 	c.starts++
-	keys, limits := [][]byte{[]byte("x"), []byte("y")}, batch.Limits{Timeout: time.Second, MaxBytes: 100}
+	keys, limits := [][]byte{[]byte(first), []byte(last)}, batch.Limits{Timeout: time.Second, MaxBytes: 100}
 	x := &transaction{c: c, queue: batch.NewAcross(limits, 1, keys, rand.New(rand.NewPCG(c.starts, 0)))}
 	x.queue.Add(&batch.Job{Command: s.Command(keys, nil, false), Done: func(r batch.Result) { x.result = r }})
 	x.pending, _ = x.queue.Next(x.clock)

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,54 @@ func TestTransactionWinsAtBusyKeys(t *testing.T) {
 		}
 		if x.result.Code != core.CodeOK || slices.ContainsFunc(writes, func(r *reply) bool { return !r.won() }) {
 			t.Errorf("%s ends with %v, or a write still waits", source, x.result.Code)
+		}
+	}
+}
+
+// deliverAny delivers one message at random, and lets a moment pass at node a.
+func (c *cluster) deliverAny(rng *rand.Rand) {
+	c.Now += 10 * time.Microsecond
+	if len(c.Queue) > 0 {
+		i := rng.IntN(len(c.Queue))
+		e := c.Queue[i]
+		c.Queue = slices.Delete(c.Queue, i, i+1)
+		c.receive(&e)
+	}
+	if a := c.nodes["a"]; a.Next() <= c.Now {
+		c.step("a", a.Tick)
+	}
+}
+
+// Nine clients use the three pairs of three keys. Each hold makes others lose, even if its own attempt then fails.
+func TestOverlappingTransactionsTakeTurns(t *testing.T) {
+	type client struct {
+		*transaction
+		replies []*reply
+		begun   int
+	}
+	c, rng := newCluster(t, "abc"), rand.New(rand.NewPCG(1, 2))
+	var clients [9]client
+	for end := c.Now + 100*time.Millisecond; c.Now < end; c.deliverAny(rng) {
+		for i := range clients {
+			switch x, pair := &clients[i], []string{"xy", "yz", "xz"}[i%3]; {
+			case x.transaction == nil || len(x.pending) == 0:
+				x.transaction = c.beginWith(pair[:1], pair[1:], "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2])")
+				x.begun++
+			case len(x.replies) < len(x.pending):
+				x.replies = append(x.replies, x.send(len(x.replies)))
+			case !slices.ContainsFunc(x.replies, func(r *reply) bool { return r.Code == 0 }):
+				var results []core.Result
+				for _, r := range x.replies {
+					results = append(results, core.Result(*r))
+				}
+				x.replies = nil
+				x.answer(results...)
+			}
+		}
+	}
+	for i, x := range clients {
+		if x.begun < 10 {
+			t.Errorf("client %d has begun only %d transactions", i, x.begun)
 		}
 	}
 }
