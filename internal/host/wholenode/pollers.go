@@ -17,6 +17,8 @@ const (
 	pollerPatience = 10 * time.Millisecond
 )
 
+func pollersFor(cores int) int { return max(1, cores/coresPerPoller) }
+
 func newPollers(endRound func() (again bool)) *poll.Group {
-	return poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, endRound)
+	return poll.NewGroup(pollersFor(runtime.GOMAXPROCS(0)), pollerPatience, endRound)
 }

@@ -240,3 +240,43 @@ func TestEndIsReported(t *testing.T) {
 		f.want("end")
 	})
 }
+
+// Each poller reads its connection while the others are busy.
+func TestPollersRunAtOnce(t *testing.T) {
+	const pollers = 4
+	f, release := fixtureOf(t, make(chan string, 1000), NewGroup(pollers, time.Hour, func() bool { return false })), make(chan struct{})
+	defer close(release)
+	for range pollers {
+		f.connect(func(*Watch) { <-release }).send("a")
+		f.want("a")
+	}
+}
+
+func TestRoundIsRepeatedWithoutData(t *testing.T) {
+	events, rounds := make(chan string, 1000), 0
+	f := fixtureOf(t, events, NewGroup(1, time.Hour, func() bool {
+		events <- "again"
+		rounds++
+		return rounds < 3
+	}))
+	f.connect(nil)
+	f.want("again again again")
+}
+
+func TestPreferredConnectionJoinsFullRound(t *testing.T) {
+	release := make(chan struct{})
+	f := fixtureOf(t, make(chan string, 1000), NewGroup(1, time.Hour, func() bool {
+		<-release
+		return false
+	}))
+	for range 3 * maxReady {
+		client := f.connect(nil)
+		client.send("c")
+		client.arrive()
+	}
+	peer := f.connect(func(w *Watch) { w.poller.preferred = nil }) // a second read of this fixture would block
+	peer.watch.Prefer()
+	peer.send("p")
+	close(release)
+	f.want(strings.Repeat("c ", maxReady) + "p")
+}

@@ -99,9 +99,11 @@ func (s *specimen) place(t *testing.T, files faultfs.Image) (o storage.Options, 
 func (s *specimen) run(t *testing.T) {
 	t.Helper()
 	o, read := s.place(t, s.stopped)
+	i := 0
+	o.MayLog = func() bool { return i >= 12 } // so both logs of pebble have writes
 	e, _, err := storage.Open(o, s.driver)
 	must(t, err)
-	for i := range 25 {
+	for ; i < 25; i++ {
 		d := core.Sync
 		if s.driver.Ingests && i == 5 {
 			d = core.Bulk

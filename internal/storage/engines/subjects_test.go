@@ -4,6 +4,7 @@ package engines_test
 
 import (
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -75,6 +76,9 @@ func openWith(d storage.Driver, open func(startOptions) (storage.Engine, error),
 
 func openPebble(s startOptions) (storage.Engine, error) {
 	s.Buckets, s.CacheBytes = s.buckets(), pick[int64](s.rng, 1, 64<<10, 1<<20, 64<<20)
+	var commits atomic.Int64
+	withoutLog := pick[int64](s.rng, 0, 0, 0, 5, 1<<60)
+	s.MayLog = func() bool { return commits.Add(1) > withoutLog }
 	return pebble.Open(pebble.Options{
 		Options: s.Options, Folder: s.folder, Create: s.create,
 		MemTableBytes: pick[uint64](s.rng, 16<<10, 32<<10, 256<<10, 1<<20, 0),

@@ -16,7 +16,7 @@ import (
 )
 
 // openDirectory opens a data directory on fs as a node does. Memtables are small, so
-// that they are flushed and compacted.
+// that they are flushed and compacted. The log begins in the middle of a script.
 func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 	driver := pebble.Driver()
 	driver.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
@@ -28,6 +28,7 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 		Node:       "n1",
 		CacheBytes: 1 << 20,
 		FS:         fs,
+		MayLog:     logAfter(16),
 	}, driver)
 }
 
@@ -35,7 +36,7 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 // logs, and flushes and compacts tables.
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
-	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "recycled log", "table", "manifest", "identity")
+	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "recycled log", "segment", "table", "manifest", "identity")
 }
 
 // TestFailEverywhere makes each operation of the disk fail.
@@ -67,6 +68,8 @@ func fileKind(op faultfs.Op) string {
 		return "recycled log"
 	case strings.HasSuffix(name, ".log"):
 		return "log"
+	case strings.HasSuffix(name, ".wal"):
+		return "segment"
 	case strings.HasSuffix(name, ".sst"):
 		return "table"
 	case strings.HasPrefix(name, "MANIFEST"), strings.HasPrefix(name, "marker.manifest"):

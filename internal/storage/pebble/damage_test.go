@@ -137,7 +137,7 @@ func TestDamagedTable(t *testing.T) {
 func TestDamagedLog(t *testing.T) {
 	disk := faultfs.NewDisk()
 	o := options(disk.FS(), true)
-	o.MemTableBytes = 1 << 20
+	o.MemTableBytes, o.MayLog = 1<<20, nil
 	e := mustOpen(t, o)
 	manyWrites(t, e)
 	crashed := disk.PowerCut(nil, 0).FS()

@@ -41,7 +41,7 @@ func layeredValue(layer byte, i int) []byte {
 // discarding returns options whose Discard stores a mark, and adds the ranges to lost.
 func discarding(fs vfs.FS, lost *core.Lost) pebble.Options {
 	o := options(fs, false)
-	o.MemTableBytes = 4 << 20
+	o.MemTableBytes, o.MayLog = 4<<20, nil
 	o.Discard = func(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
 		*lost = lost.Join(damaged.Lost)
 		return damaged.Lost, storage.Commit(e, core.Sync, core.Write{Key: []byte("mark")})

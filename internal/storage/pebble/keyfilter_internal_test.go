@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -121,7 +122,7 @@ func TestKeyFilterHasAllKeys(t *testing.T) {
 func TestKeyFilterIsBuiltDuringACommit(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
 		batch := recordsOf("new", 10, 1)
-		f.filter.addDuring(batch, func() {
+		f.filter.addDuring(slices.Values(batch), func() {
 			f.getMissing()
 			f.step()
 			if _, err := f.apply(batch, core.NoSync); err != nil {

@@ -30,7 +30,7 @@ func scrubbed(t *testing.T, b storage.Background, log *bytes.Buffer) (*pebble.En
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 1<<10)
 	for i := range 250 {
 		_, _ = random.Read(value)
-		mustCommit(t, e, string([]byte{'k', byte(i)}), value, core.Sync)
+		mustCommit(t, e, string([]byte{'k', byte(i)}), bytes.Clone(value), core.Sync)
 	}
 	<-time.After(time.Second)
 	return e, fs

@@ -38,6 +38,7 @@ func (p crashPoint) check(open OpenOn, h *History) error {
 	if err != nil {
 		return err
 	}
+	identity.Format = min(identity.Format, p.identity.Format) // it grows when a log begins
 	if p.identity != (storage.Identity{}) && identity != p.identity {
 		return fmt.Errorf("the identity is %+v, and was %+v before", identity, p.identity)
 	}

@@ -1,0 +1,157 @@
+package pebble_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+)
+
+// logAfter returns a storage.Options.MayLog that lets the log begin after some commits.
+func logAfter(commits int64) func() bool {
+	var calls atomic.Int64
+	return func() bool { return calls.Add(1) > commits }
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func pair(key, value string) core.Write { return core.Write{Key: []byte(key), Value: []byte(value)} }
+
+func mustHave(t *testing.T, e storage.Engine, want map[string]string) {
+	t.Helper()
+	if got, err := pairsOf(e); err != nil || !maps.Equal(got, want) {
+		t.Errorf("the store has %.20v, want %.20v: %v", got, want, err)
+	}
+}
+
+// Older programs can use a directory until its log begins, and refuse it before the log has a file.
+func TestLogMarksDirectory(t *testing.T) {
+	disk := faultfs.NewDisk()
+	isMarked := func() bool {
+		return strings.Contains(string(read(t, disk.PowerCut(nil, 0).FS(), "data/identity.json")), `"format": 3`)
+	}
+	fs := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if path.Ext(op.Path) == ".wal" && !isMarked() {
+			return errors.New("the directory is not marked")
+		}
+		return nil
+	})
+	e, _, err := storage.Open(storage.Options{Engine: pebble.Name, Dir: "data", Node: "n1", FS: fs, MayLog: logAfter(1)}, pebble.Driver())
+	must(t, err)
+	defer mustClose(t, e)
+	for _, want := range []bool{false, true} {
+		if must(t, commit(e, core.Sync, pair("a", "1"))); isMarked() != want {
+			t.Errorf("marked is %v, want %v", !want, want)
+		}
+	}
+}
+
+func TestSetAsideKeepsLog(t *testing.T) {
+	o := storage.Options{Engine: pebble.Name, Dir: "data", Node: "n1", FS: faultfs.NewDisk().FS(), MayLog: logAfter(0)}
+	e, _, err := storage.Open(o, pebble.Driver())
+	must(t, err)
+	must(t, errors.Join(commit(e, core.NoSync, pair("a", "1")), commit(e, core.NoSync, pair("b", "2")), e.Close()))
+	folder, err := storage.SetAside(o, pebble.Driver())
+	must(t, err)
+	e, _, err = storage.Open(o, pebble.Driver())
+	must(t, err)
+	mustHave(t, e, nil)
+	mustClose(t, e)
+	e, err = storage.OpenAside(o, folder, pebble.Driver())
+	must(t, err)
+	mustHave(t, e, map[string]string{"a": "1", "b": "2"})
+	mustClose(t, e)
+}
+
+// A write of a discarded key that only the log has is kept like those in tables, and no later start brings it back.
+func TestDiscardWithLog(t *testing.T) {
+	disk, table := twoLayers(t)
+	var lost core.Lost
+	o := discarding(disk.FS(), &lost)
+	o.MayLog = logAfter(0)
+	e := mustOpen(t, o)
+	must(t, errors.Join(commit(e, core.Sync, pair("k0001", "discarded"), pair("other", "stays")), e.Close()))
+	flip(t, o.FS, table, 10)
+	write(t, o.FS, strings.TrimSuffix(table, ".sst")+".damaged", nil)
+	for range 2 {
+		e, kept := openKeeping(t, o)
+		keptValue := ""
+		must(t, kept.Each([]byte("k0001"), []byte("k0002"), func(_, value []byte) error {
+			keptValue = string(value)
+			return nil
+		}))
+		pairs, err := pairsOf(e)
+		if err != nil || pairs["k0001"] != "" || pairs["other"] != "stays" || keptValue != "discarded" {
+			t.Errorf("the store has %q and %q, and keeps %q: %v", pairs["k0001"], pairs["other"], keptValue, err)
+		}
+		mustClose(t, e)
+	}
+}
+
+// The remedy of the refusal works.
+func TestAcceptLostEndOfLog(t *testing.T) {
+	o := options(faultfs.NewDisk().FS(), true)
+	o.MayLog = logAfter(0)
+	e := mustOpen(t, o)
+	must(t, errors.Join(commit(e, core.Sync, pair("a", "1")), commit(e, core.Sync, pair("b", "lost")), commit(e, core.Sync, pair("c", "3")), e.Close()))
+	content := read(t, o.FS, "data/0.wal")
+	flip(t, o.FS, "data/0.wal", strings.Index(string(content), "lost"))
+	o.Create = false
+	_, err := pebble.Open(o)
+	_, remedy, _ := strings.Cut(fmt.Sprint(err), "truncate the file to ")
+	size := 0
+	if _, scanErr := fmt.Sscan(remedy, &size); scanErr != nil {
+		t.Fatalf("the start returns %v", err)
+	}
+	write(t, o.FS, "data/0.wal", content[:size])
+	must(t, o.FS.Remove("data/"+synced.FileName))
+	e = mustOpen(t, o)
+	mustHave(t, e, map[string]string{"a": "1"})
+	mustClose(t, e)
+}
+
+// While a write-back hangs, one more segment takes commits, and reads find both. Then commits wait.
+func TestCommitsWaitForWriteBack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var open atomic.Bool
+		goOn := make(chan struct{})
+		o := options(faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
+			if open.Load() && path.Ext(op.Path) == ".dbtmp" {
+				<-goOn
+			}
+			return nil
+		}), true)
+		o.MayLog = logAfter(0)
+		e, large := mustOpen(t, o), strings.Repeat("x", smallMemTable)
+		defer mustClose(t, e)
+		open.Store(true)
+		must(t, commit(e, core.Sync, pair("a", large), pair("b", "old"), pair("c", "old")))
+		must(t, commit(e, core.Sync, pair("b", large), core.Write{Key: []byte("c"), Delete: true}))
+		third := make(chan error, 1)
+		go func() { third <- commit(e, core.Sync, pair("d", "new")) }()
+		synctest.Wait()
+		mustHave(t, e, map[string]string{"a": large, "b": large})
+		if stalls := e.Stats().StallsBy[storage.StallMemory].Count; len(third) > 0 || stalls != 1 {
+			t.Errorf("%d commits have completed, and %d have waited", len(third), stalls)
+		}
+		close(goOn)
+		must(t, <-third)
+		mustHave(t, e, map[string]string{"a": large, "b": large, "d": "new"})
+	})
+}
