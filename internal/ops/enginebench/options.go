@@ -35,7 +35,7 @@ func Durable(engine string) bool {
 }
 
 func (o *Options) open() (storage.Engine, error) {
-	e, _, err := engines.Open(storage.Options{Engine: o.Engine, Dir: o.Dir, Node: "bench"})
+	e, _, err := engines.Open(storage.Options{Engine: o.Engine, Dir: o.Dir, Node: "bench", MayLog: func() bool { return true }})
 	return e, err
 }
 

@@ -18,9 +18,10 @@ const (
 	// replays up to two segments.
 	segmentCacheShare = 8
 	maxSegmentBytes   = 32 << 20
-	// It takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes.
-	segmentDiskShare = 64
-	minSegmentBytes  = 1 << 20
+	// It takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes. A start may need the space of four
+	// more segments, even on a disk that counts as full.
+	segmentDiskShare = 256
+	minSegmentBytes  = 4 << 20
 	// writeBackTableBytes is the size of the keys and values at which a write-back begins another table. With several tables, a
 	// compaction need not take all keys at once.
 	writeBackTableBytes = 4 << 20
