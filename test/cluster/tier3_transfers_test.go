@@ -3,12 +3,12 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -104,7 +104,7 @@ func (m *isolated) inDatabase1(p *process, use func(*redisConn) error) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	c := newRedisConn(conn)
 	if _, err := c.do(answerGrace, "SELECT", "1"); err != nil {
 		return err
@@ -138,9 +138,10 @@ func (m *isolated) checkSum(c *redisConn) error {
 
 // scriptLoad has clients at each node that repeat an action.
 type scriptLoad struct {
-	t     *testing.T
-	began time.Time
-	end   func() // waits for the clients
+	t       *testing.T
+	began   time.Time
+	ended   atomic.Bool
+	running sync.WaitGroup
 
 	mu        sync.Mutex
 	successes []int // by node
@@ -149,15 +150,13 @@ type scriptLoad struct {
 }
 
 func (m *isolated) startScripts(clientsPerNode int, action func(*redisConn) error) *scriptLoad {
-	ctx, cancel := context.WithCancel(m.t.Context())
-	var running sync.WaitGroup
-	l := &scriptLoad{t: m.t, began: time.Now(), successes: make([]int, len(m.nodes)), end: func() { cancel(); running.Wait() }}
+	l := &scriptLoad{t: m.t, began: time.Now(), successes: make([]int, len(m.nodes))}
 	m.t.Cleanup(l.end) // after a failure
 	for n := range clientsPerNode * len(m.nodes) {
 		i := n % len(m.nodes)
-		running.Go(func() {
-			for ctx.Err() == nil {
-				if m.inDatabase1(m.nodes[i], func(c *redisConn) error { return l.repeat(ctx, i, c, action) }) != nil {
+		l.running.Go(func() {
+			for !l.ended.Load() {
+				if m.inDatabase1(m.nodes[i], func(c *redisConn) error { return l.repeat(i, c, action) }) != nil {
 					l.backOff()
 				}
 			}
@@ -166,9 +165,15 @@ func (m *isolated) startScripts(clientsPerNode int, action func(*redisConn) erro
 	return l
 }
 
-// repeat repeats an action at a node until it fails or ctx ends.
-func (l *scriptLoad) repeat(ctx context.Context, node int, c *redisConn, action func(*redisConn) error) error {
-	for ctx.Err() == nil {
+// end stops the clients, and waits for them.
+func (l *scriptLoad) end() {
+	l.ended.Store(true)
+	l.running.Wait()
+}
+
+// repeat repeats an action at a node until it fails or the load ends.
+func (l *scriptLoad) repeat(node int, c *redisConn, action func(*redisConn) error) error {
+	for !l.ended.Load() {
 		began := time.Now()
 		if err := action(c); err != nil {
 			return err
