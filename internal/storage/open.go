@@ -136,6 +136,9 @@ func (d directory) reopen(found contents, driver Driver, o Options) (Engine, err
 	}
 	o.Compress = i.Format >= FormatLayered
 	o.MarkLogged = func() error { return d.markLogged(i) }
+	if i.Format >= FormatLogged {
+		o.MayLog = func() bool { return true }
+	}
 	return driver.Open(d.join(driver.Name), false, o)
 }
 

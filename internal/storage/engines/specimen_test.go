@@ -43,8 +43,8 @@ func newSpecimen(t *testing.T, engine, keyFile string, seed uint64) *specimen {
 	d, err := storage.FindDriver(engine, engines.Drivers())
 	must(t, err)
 	s := &specimen{driver: encrypted.Add(withSmallFiles(d)), keyFile: keyFile, rng: rand.New(rand.NewPCG(seed, 0)), pairs: map[string]string{}}
-	for range 3 {
-		s.run(t)
+	for i := range 3 {
+		s.run(t, i == 2)
 	}
 	return s
 }
@@ -96,11 +96,11 @@ func (s *specimen) place(t *testing.T, files faultfs.Image) (o storage.Options, 
 }
 
 // run starts the engine on a copy of the stopped directory, commits batches, and stops it.
-func (s *specimen) run(t *testing.T) {
+func (s *specimen) run(t *testing.T, beginsLog bool) {
 	t.Helper()
 	o, read := s.place(t, s.stopped)
 	i := 0
-	o.MayLog = func() bool { return i >= 12 } // so both logs of pebble have writes
+	o.MayLog = func() bool { return beginsLog && i >= 12 } // so both logs of pebble have writes
 	e, _, err := storage.Open(o, s.driver)
 	must(t, err)
 	for ; i < 25; i++ {

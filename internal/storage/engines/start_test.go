@@ -67,7 +67,7 @@ func TestOldRecordOfSyncs(t *testing.T) {
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		s, name := newSpecimen(t, d.Name, "", 1), path.Join(d.Name, synced.FileName)
 		old := s.stopped[name]
-		s.run(t)
+		s.run(t, true)
 		s.killed[name], s.stopped[name] = old, old
 		s.mustHaveAll(t, "after a kill", s.killed)
 		s.mustHaveAll(t, "after a stop", s.stopped)

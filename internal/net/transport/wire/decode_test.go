@@ -313,7 +313,7 @@ func TestMalformedIsRefused(t *testing.T) {
 			t.Run(want, func(t *testing.T) {
 				b := good(t)
 				breaks(t, b)
-				got, r, err := decode(0, marshal(t, b))
+				got, r, err := decodeAll(0, marshal(t, b))
 				if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 					t.Errorf("the error %v does not contain %q", err, want)
 				}
@@ -329,7 +329,7 @@ func TestMalformedIsRefused(t *testing.T) {
 func TestMalformedEndsTheMessage(t *testing.T) {
 	b := good(t)
 	b.Envelopes[2].Remaining = 0
-	got, r, err := decode(0, marshal(t, b))
+	got, r, err := decodeAll(0, marshal(t, b))
 	if len(got) != 2 || r.Delivered != 2 || !errors.Is(err, ErrInvalid) {
 		t.Errorf("%d envelopes, %+v and the error %v; want the two before the malformed one", len(got), r, err)
 	}
@@ -358,7 +358,7 @@ func TestUnknownIsSkipped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := good(t)
 			changes(t, b)
-			got, r, err := decode(0, marshal(t, b))
+			got, r, err := decodeAll(0, marshal(t, b))
 			known := len(b.Envelopes) - 1
 			if want := (Result{Delivered: known, Unknown: 1}); r != want || err != nil || len(got) != known {
 				t.Errorf("%d envelopes, %+v, %v; want %+v", len(got), r, err, want)
@@ -405,7 +405,7 @@ func TestRepetitionIsBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := marshal(t, &dynamov1.Batch{From: "n1", Envelopes: c.envelopes})
-			_, _, err := decode(0, b)
+			_, _, err := decodeAll(0, b)
 			if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("the error %v does not say %q", err, c.want)
 			}
@@ -424,7 +424,7 @@ func TestEachRepetitionIsBounded(t *testing.T) {
 			if f.IsList() && (f.Message() != nil || f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind) {
 				lists++
 				b := marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{withList(to)}})
-				if _, _, err := decode(0, b); err == nil || !strings.Contains(err.Error(), "the message has more than") && !strings.Contains(err.Error(), "a hash tree has") {
+				if _, _, err := decodeAll(0, b); err == nil || !strings.Contains(err.Error(), "the message has more than") && !strings.Contains(err.Error(), "a hash tree has") {
 					t.Errorf("%s can have more than %d elements: %v", f.FullName(), maxElements, err)
 				}
 			}
@@ -458,7 +458,7 @@ func withList(way []protoreflect.FieldDescriptor) *dynamov1.Envelope {
 }
 
 func TestMessageSizeIsBounded(t *testing.T) {
-	_, _, err := decode(0, make([]byte, id.MaxMessageBytes+1))
+	_, _, err := decodeAll(0, make([]byte, id.MaxMessageBytes+1))
 	if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "83886081 bytes") {
 		t.Errorf("a message above the limit: %v", err)
 	}
@@ -492,7 +492,7 @@ func TestDecoderIsReused(t *testing.T) {
 		}
 	}
 	for i := range got {
-		want, _, err := decode(0, batches[i%len(batches)])
+		want, _, err := decodeAll(0, batches[i%len(batches)])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -503,7 +503,7 @@ func TestDecoderIsReused(t *testing.T) {
 }
 
 func isValid(b []byte) bool {
-	_, _, err := decode(0, b)
+	_, _, err := decodeAll(0, b)
 	return err == nil
 }
 
@@ -511,7 +511,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(encode(0, sampleEnvelope(f, &core.Applied{})))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const now = time.Hour
-		got, _, err := decode(now, b)
+		got, _, err := decodeAll(now, b)
 		if err != nil && !errors.Is(err, ErrInvalid) {
 			t.Fatalf("the error does not wrap ErrInvalid: %v", err)
 		}
@@ -521,7 +521,7 @@ func FuzzDecode(f *testing.F) {
 		if len(got) == 0 {
 			return
 		}
-		again, _, err := decode(now, encode(now, got...))
+		again, _, err := decodeAll(now, encode(now, got...))
 		if err != nil {
 			t.Fatalf("a decoded envelope is refused after it was encoded again: %v", err)
 		}

@@ -28,8 +28,8 @@ func encode(now time.Duration, batch ...core.Envelope) []byte {
 
 func alloc(size int) []byte { return make([]byte, size) }
 
-// decode returns all envelopes of a message.
-func decode(now time.Duration, b []byte) ([]core.Envelope, Result, error) {
+// decodeAll returns all envelopes of a message.
+func decodeAll(now time.Duration, b []byte) ([]core.Envelope, Result, error) {
 	var out []core.Envelope
 	var d Decoder
 	r, err := d.Decode(now, b, func(e *core.Envelope) { out = append(out, *e) })

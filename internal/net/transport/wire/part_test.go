@@ -22,7 +22,7 @@ func TestPartsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, fromBytes, err := decode(0, EncodePart(want, alloc))
+		_, fromBytes, err := decodeAll(0, EncodePart(want, alloc))
 		_, fromJSON, errJSON := decodeJSON(0, j)
 		if err := errors.Join(err, errJSON); err != nil {
 			t.Errorf("%s is refused: %v", name, err)
@@ -45,7 +45,7 @@ func TestMalformedPartsAreRefused(t *testing.T) {
 		"far past it":    {From: "n1", Part: &dynamov1.Part{Message: 1, Size: 3, Offset: 1 << 63, Data: []byte("abc")}},
 		"with envelopes": {From: "n1", Part: &dynamov1.Part{Message: 1}, Envelopes: []*dynamov1.Envelope{{}}},
 	} {
-		if _, r, err := decode(0, marshal(t, b)); !errors.Is(err, ErrInvalid) || r.Part != nil {
+		if _, r, err := decodeAll(0, marshal(t, b)); !errors.Is(err, ErrInvalid) || r.Part != nil {
 			t.Errorf("%s: %+v, %v", name, r.Part, err)
 		}
 	}

@@ -107,7 +107,7 @@ func TestTreesOfAnotherFormatAreSkipped(t *testing.T) {
 	b := good(t)
 	_, m := only[treeCompareOf](t, b)
 	m.TreeCompare.Format = 2
-	got, r, err := decode(0, marshal(t, b))
+	got, r, err := decodeAll(0, marshal(t, b))
 	if len(got) != 0 || r != (Result{Unknown: 1}) || err != nil {
 		t.Errorf("%d envelopes, %+v, %v", len(got), r, err)
 	}
@@ -123,7 +123,7 @@ func TestTreeMessagesAreBoundedBeforeTheyAreDecoded(t *testing.T) {
 		"ask":     {Message: &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: make([]uint32, maxTreeMessage)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, _, err := decode(0, marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{m}}))
+			_, _, err := decodeAll(0, marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{m}}))
 			if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "a hash tree has") {
 				t.Errorf("%v", err)
 			}
@@ -132,7 +132,7 @@ func TestTreeMessagesAreBoundedBeforeTheyAreDecoded(t *testing.T) {
 	keys := &dynamov1.Envelope{Message: &dynamov1.Envelope_BucketReply{
 		BucketReply: &dynamov1.BucketReply{Keys: make([]*dynamov1.KeyHash, maxElements+1)},
 	}}
-	_, _, err := decode(0, marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{keys}}))
+	_, _, err := decodeAll(0, marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{keys}}))
 	if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "more than 32768 items, keys") {
 		t.Errorf("%v", err)
 	}
@@ -160,7 +160,7 @@ func TestTheLargestTreeMessagesPass(t *testing.T) {
 	cells := &core.CellsReply{Depth: 1, Cells: make([]core.TreeCell, core.MaxTreeCells)}
 	for _, m := range []core.Message{compare, differ, &core.CellsAsk{Leaves: compare.Nodes, Depth: 1}, cells, ask, reply} {
 		e := sampleEnvelope(t, m)
-		got, _, err := decode(0, encode(0, e))
+		got, _, err := decodeAll(0, encode(0, e))
 		if err != nil || len(got) != 1 {
 			t.Errorf("%T: %v", m, err)
 		}

@@ -32,7 +32,7 @@ func TestRoundTripChangesNothing(t *testing.T) {
 		if len(b) > size {
 			t.Fatalf("the message has %d bytes, more than its Size of %d", len(b), size)
 		}
-		got, r, err := decode(later, b)
+		got, r, err := decodeAll(later, b)
 		if err != nil || r != (Result{Delivered: len(batch)}) {
 			t.Fatalf("decoded %+v of %d envelopes: %v", r, len(batch), err)
 		}
@@ -71,7 +71,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
 			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.GuardedPage")
-		got, _, err := decode(0, encode(0, e))
+		got, _, err := decodeAll(0, encode(0, e))
 		if err != nil {
 			t.Errorf("%T: %v", m, err)
 			continue
@@ -195,7 +195,7 @@ func TestDeadlines(t *testing.T) {
 	} {
 		e := sampleEnvelope(t, &core.Applied{})
 		e.Deadline = time.Hour + c.remaining
-		got, _, err := decode(time.Minute, encode(time.Hour, e))
+		got, _, err := decodeAll(time.Minute, encode(time.Hour, e))
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -225,7 +225,7 @@ func TestDecodeKeepsNothing(t *testing.T) {
 	for _, m := range samples(t) {
 		e := sampleEnvelope(t, m)
 		b := encode(0, e)
-		got, _, err := decode(0, b)
+		got, _, err := decodeAll(0, b)
 		if err != nil {
 			t.Fatalf("%T: %v", m, err)
 		}
@@ -247,7 +247,7 @@ func TestForwardedArguments(t *testing.T) {
 	update := &types.Update{Type: types.Map, Changes: []types.Change{{Action: types.Put, Field: []byte("f"), Value: []byte("v")}}}
 	for _, m := range []*core.Forward{{Op: core.OpUpdate, Update: update}, {Op: core.OpRestore, Restore: restore}} {
 		m.Key, m.Options.WriteID = core.NewKey("k"), write.ID
-		e, _, err := decode(0, encode(0, sampleEnvelope(t, m)))
+		e, _, err := decodeAll(0, encode(0, sampleEnvelope(t, m)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -297,7 +297,7 @@ func TestRows(t *testing.T) {
 				replace(reflect.ValueOf(m).Elem())
 			}
 			e := sampleEnvelope(t, m)
-			got, _, err := decode(0, encode(0, e))
+			got, _, err := decodeAll(0, encode(0, e))
 			if d := diff([]core.Envelope{e}, got); err != nil || d != "" {
 				t.Errorf("%T: %v; sent -, received +:\n%s", m, err, d)
 			}
