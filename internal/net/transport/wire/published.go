@@ -1,22 +1,22 @@
 package wire
 
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 func encodePublished(m *core.Published) *dynamov1.Published {
 	b := make([]byte, 0, m.Size())
 	for _, one := range m.Messages {
-		b = append(binary.AppendUvarint(b, uint64(len(one.Channel))), one.Channel...)
-		b = append(binary.AppendUvarint(b, uint64(len(one.Data))), one.Data...)
+		b = protowire.AppendBytes(protowire.AppendBytes(b, one.Channel), one.Data)
 	}
 	return &dynamov1.Published{Before: m.Before, Quiet: uint64(m.Quiet), Messages: b}
 }
@@ -26,13 +26,19 @@ func published(in *dynamov1.Published) (core.Message, error) {
 		return nil, fmt.Errorf("a publisher has sent %d messages, the last %d ns ago; both must be below 2^63", in.Before, in.Quiet)
 	}
 	m := &core.Published{Before: in.Before, Quiet: time.Duration(in.Quiet)}
-	r := decode.NewReader(in.Messages)
-	for size := 0; r.Len() > 0 && r.Err() == nil; {
-		one := core.Publication{Channel: r.Bytes(id.MaxKeyBytes), Data: r.Bytes(core.MaxPublishedBytes)}
-		if size += one.Size(); size > core.MaxPublishedBytes {
-			r.Failf("the published messages have more than %d bytes", core.MaxPublishedBytes)
+	for rest, size := in.Messages, 0; len(rest) > 0; {
+		var one core.Publication
+		for _, part := range []*[]byte{&one.Channel, &one.Data} {
+			var n int
+			if *part, n = protowire.ConsumeBytes(rest); n < 0 {
+				return nil, errors.New("a published message is cut off")
+			}
+			rest = rest[n:]
+		}
+		if size += one.Size(); size > core.MaxPublishedBytes || len(one.Channel) > id.MaxKeyBytes {
+			return nil, fmt.Errorf("published messages can have %d bytes together, and a channel %d", core.MaxPublishedBytes, id.MaxKeyBytes)
 		}
 		m.Messages = append(m.Messages, one)
 	}
-	return m, r.Err()
+	return m, nil
 }
