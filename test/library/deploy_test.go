@@ -296,7 +296,7 @@ func TestDashboard(t *testing.T) {
 			}
 		}
 	}
-	if want := []string{"Overview", "Requests", "Quorum", "Repair", "Storage", "Membership", "Calls and background work", "Guarded keys", "Watches and lists"}; !slices.Equal(rows, want) {
+	if want := []string{"Overview", "Requests", "Quorum", "Repair", "Storage", "Membership", "Calls and background work", "Guarded keys", "Watches and lists", "Redis"}; !slices.Equal(rows, want) {
 		t.Errorf("the rows are %q; want %q", rows, want)
 	}
 	for name := range shown {

@@ -27,7 +27,7 @@ func record(database int, commands ...string) string {
 
 func run(ctx context.Context, input io.Reader, args ...string) (output string, code int) {
 	var out strings.Builder
-	cmd := newCheck()
+	cmd := newCheck() //nolint:contextcheck // ExecuteContext passes it
 	cmd.SilenceUsage = true
 	cmd.SetArgs(append([]string{}, args...))
 	cmd.SetIn(input)
