@@ -439,7 +439,7 @@ func (r *redisRun) checkEnd() {
 	for _, k := range r.all {
 		for i := range k.members {
 			// SET makes DEL write also if the key is missing, so that no owner keeps a value that was never decided.
-			if !r.mustSucceed(k, i, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, i, [][]string{{"del"}}) {
+			if !r.mustSucceed(k, i, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"zrange", "0", "-1", "withscores"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, i, [][]string{{"del"}}) {
 				return
 			}
 		}

@@ -51,7 +51,7 @@ func (a *attempt) prepareValues(now core.Now) {
 		if v.Left != 0 {
 			v.Left = max(1, v.Left-(now.Mono-a.began))
 		}
-		a.values = append(a.values, onekey.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: slices.Contains(a.used, i)})
+		a.values = append(a.values, onekey.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: slices.Contains(a.used, i), LeftWhenRead: a.read[i].Left})
 	}
 }
 

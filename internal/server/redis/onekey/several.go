@@ -85,7 +85,10 @@ func rename(from, to *Value, onlyIfMissing bool) Reply {
 		return truth(false)
 	case from != to:
 		to.GuardedValue, from.GuardedValue = from.GuardedValue, core.GuardedValue{}
-		to.Version, to.TTL = 0, to.Left
+		to.Version = 0
+		if to.TTL == 0 && to.Left != 0 { // no earlier command of this run has set a TTL
+			to.TTL = from.LeftWhenRead
+		}
 	}
 	if onlyIfMissing {
 		return truth(true)

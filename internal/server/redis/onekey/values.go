@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -21,6 +22,8 @@ type Value struct {
 	Key      []byte
 	Used     bool // a command has read or written it
 	ReadOnly bool // it is a further key of a script in database 0
+	// LeftWhenRead is the Left that the owners have reported. Left itself is reduced by the time since the read began.
+	LeftWhenRead time.Duration
 }
 
 // Across returns a command that runs on some keys, which may repeat. With one key or none, it is a command like any other.
