@@ -34,8 +34,17 @@ func blockValue(key, round int) string {
 // tombstone.
 func (l *lab) writeTwoTables() {
 	l.t.Helper()
+	h := l.hosts[0]
+	restart := func() {
+		l.stop(h.node, h.slow)
+		l.start(0) // it writes the log to a table
+		waitReady(l.t, h.node)
+		l.pass(time.Second)
+	}
+	for restart(); testaccess.Service(h.node).Parts().Engine.Stats().Level0 > 0; { // so that no compaction is due afterwards
+		restart()
+	}
 	for round := range 2 {
-		h := l.hosts[0]
 		h.slow.Store(false)
 		for i := range blockKeys {
 			key, all := fmt.Sprint("k", i), dynamo.WithW(len(l.hosts))
@@ -46,9 +55,7 @@ func (l *lab) writeTwoTables() {
 			}
 		}
 		l.pass(time.Second)
-		l.stop(h.node, h.slow)
-		l.start(0) // it writes the log to a table
-		waitReady(l.t, h.node)
+		restart()
 	}
 }
 
