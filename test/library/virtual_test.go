@@ -170,7 +170,7 @@ func (g limitedFS) GetDiskUsage(string) (usage pebblevfs.DiskUsage, err error) {
 	return usage, nil
 }
 
-// slowLogBytes is the size up to which a log is slow. Pebble closes a log when its memtable is full, above 256 KiB.
+// slowLogBytes is the size up to which a log of pebble itself is slow. Pebble closes a log when its memtable is full, above 256 KiB.
 // Other commits then wait for the last sync at a mutex, and virtual time does not pass while a goroutine waits so.
 const slowLogBytes = 64 << 10
 
@@ -180,10 +180,10 @@ func (h *host) slowed(fs vfs.FS, slow *atomic.Bool) vfs.FS {
 		if hung := h.hung.Load(); hung != nil && faultfs.Syncs(op) {
 			<-*hung
 		}
-		if !slow.Load() || !faultfs.Syncs(op) || !strings.HasSuffix(op.Path, ".log") {
+		if !slow.Load() || !faultfs.Syncs(op) {
 			return nil
 		}
-		if !small(fs, op.Path) {
+		if smallLog := strings.HasSuffix(op.Path, ".log") && small(fs, op.Path); !smallLog && !strings.HasSuffix(op.Path, ".wal") {
 			return nil
 		}
 		select {

@@ -35,7 +35,8 @@ func (r *request) mayJoin(bytes int) bool {
 	c := r.c
 	isStable := c.view.Agreed >= core.FormatTransactions && len(c.view.Layouts.Live) == 1 && len(c.full) == 0
 	isPlain := !r.each && !r.standsIn && r.trace == nil && r.Options.R == 0 && r.Options.W == 0
-	return c.config.MinGroup > 0 && isStable && isPlain && bytes <= maxMemberBytes && c.view.ReadLayout().OwnerCount() > 1
+	isBusy := c.config.MinGroup > 0 && c.Active() >= c.config.MinGroup // a single caller pays nothing for groups
+	return isBusy && isStable && isPlain && bytes <= maxMemberBytes && c.view.ReadLayout().OwnerCount() > 1
 }
 
 // join adds a request to a group, and reports whether it did. Its set has so many bytes.

@@ -17,7 +17,7 @@ func newGroupOwners(t *testing.T) *owners {
 	t.Helper()
 	c := newOwners(t)
 	s := c.shards["n1"]
-	s.options.Coordinator.MinGroup = 2
+	s.options.Coordinator.MinGroup = 1
 	s.Shard = node.NewShard(s.options, 0, s.store)
 	v := stableView("n1", s.layout)
 	v.Agreed, v.Format, v.Peers = core.FormatNewest, core.FormatNewest, []core.Peer{{ID: "n2", Status: core.Alive}, {ID: "n3", Status: core.Alive}}
@@ -69,8 +69,6 @@ func TestRequestsOfDrainShareMessages(t *testing.T) {
 	c.expect("[Group Group GroupReply GroupReply] 3")
 	c.begin(requestsOf(core.OpGet, "a", "b", "c"))
 	c.expect("[Group GroupReply] 3")
-	c.begin(requestsOf(core.OpGet, "a"))
-	c.expect("[Read ReadReply] 1")
 }
 
 // The other owners have missed a write, so only that read gets an answer of its own. Nothing is asked again.

@@ -141,7 +141,7 @@ func (p *poller) run() {
 			if !p.calls.End(call) {
 				return
 			}
-			if len(p.ready) == 0 && reads < maxReady {
+			if len(p.ready) == 0 && reads > 1 && reads < maxReady { // after a single socket, another one is unlikely
 				p.ready = p.sockets.readyNow() // what has arrived meanwhile joins the round
 			}
 		}

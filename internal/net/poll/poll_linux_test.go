@@ -152,9 +152,9 @@ func TestConnectionsWithDataShareARound(t *testing.T) {
 	b.arrive()
 	c.arrive()
 	close(release)
-	got := []string{<-f.events, <-f.events, <-f.events}
-	slices.Sort(got[:2])
-	if want := []string{"b", "c", "round"}; !slices.Equal(got, want) {
+	got := []string{<-f.events, <-f.events, <-f.events, <-f.events}
+	slices.Sort(got[1:3])
+	if want := []string{"round", "b", "c", "round"}; !slices.Equal(got, want) {
 		t.Errorf("got the events %q, want %q", got, want)
 	}
 }

@@ -38,7 +38,9 @@ func newDisk(t *testing.T, syncTime time.Duration) *disk {
 	go d.Run()
 	t.Cleanup(d.Close)
 	for range 20 {
-		<-d.commit(1)
+		if err := <-d.commit(1); err != nil {
+			t.Fatal(err)
+		}
 	}
 	synctest.Wait()
 	d.syncs.Store(0)
@@ -76,7 +78,9 @@ func TestFlushLeavesLongWorkToFlusher(t *testing.T) {
 			if d.Flush(); time.Since(began) > 0 {
 				t.Errorf("Flush waits for %d bytes and a sync of %v", size, syncTime)
 			}
-			<-done
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
 		})
 	}
 }

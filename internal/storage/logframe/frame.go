@@ -11,6 +11,7 @@ import (
 // Kind is the kind of a record: a value, a tombstone or a damage mark.
 type Kind uint8
 
+// The kinds, and their number.
 const (
 	KindSet Kind = iota
 	KindDelete
@@ -29,6 +30,7 @@ type Record struct {
 	Kind      Kind
 }
 
+// The layout of a frame.
 const (
 	// alignment of frames. It reduces the offsets at which a search must look for one.
 	alignment   = 8
@@ -49,6 +51,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // invalid.
 type Salt uint32
 
+// NewSalt returns the Salt of a random number.
 func NewSalt(s uint64) Salt {
 	return Salt(crc32.Update(0, castagnoli, binary.LittleEndian.AppendUint64(nil, s)))
 }
@@ -167,6 +170,7 @@ func entryBytes(r *Record, base uint64) int {
 
 func uvarintBytes(x uint64) int { return (bits.Len64(x|1) + 6) / 7 }
 
+// AppendEntry appends the table entry of a record to b.
 func AppendEntry(b []byte, r *Record, base uint64) []byte {
 	b = binary.AppendUvarint(b, r.Seq-base)
 	b = binary.AppendUvarint(b, uint64(len(r.Key)))
@@ -352,7 +356,7 @@ func readFrameBackward(b []byte, s Salt, end uint32, ft Footer) Frame {
 }
 
 // readRecords decodes a table and verifies the checksums of the values. A record whose
-// value is damaged gets kindDamaged. space is the number of bytes between the tables.
+// value is damaged gets KindDamaged. space is the number of bytes between the tables.
 func (f *Frame) readRecords(b []byte, s Salt, table []byte, base uint64, values uint32, space uint64) {
 	records, valueBytes, err := ReadTable(table, base, values)
 	if err != nil || valueBytes > space {

@@ -101,7 +101,7 @@ func parseBackward(b []byte, s Salt, from, to uint32) []Span {
 	return found
 }
 
-// Contents is the result of recoverRecords.
+// Contents is the result of RecoverRecords.
 type Contents struct {
 	Records []Record
 	End     uint32 // offset of the end of the last valid frame

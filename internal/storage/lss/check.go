@@ -158,8 +158,8 @@ type checkedSegment struct {
 	keysUnknown bool   // the keys of a part of it are lost
 }
 
-// checkFrames checks the frames of a segment as recoverRecords does. But it continues
-// after unreadable bytes, where recoverRecords returns an error.
+// checkFrames checks the frames of a segment as RecoverRecords does. But it continues
+// after unreadable bytes, where RecoverRecords returns an error.
 func (c *checker) checkFrames(u manifestEntry, found []logframe.Span, durable uint32) checkedSegment {
 	s := checkedSegment{intact: true, end: logframe.SegmentHeaderBytes}
 	for i := range found {
@@ -282,10 +282,10 @@ func (c *checker) reportPairs() {
 	}
 	known := make(map[logframe.Position]int, len(c.lost))
 	for i, l := range c.lost {
-		known[logframe.Position{l.segment, l.Off}] = i
+		known[logframe.Position{Segment: l.segment, Off: l.Off}] = i
 	}
 	mergeRuns(slices.Clone(c.runs), func(r logframe.Record, s *segment, _ int) {
-		at := logframe.Position{s.id, r.Off}
+		at := logframe.Position{Segment: s.id, Off: r.Off}
 		i, isKnown := known[at]
 		switch {
 		case r.Kind == logframe.KindDelete:

@@ -98,6 +98,13 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 		return asRequest(gossip(in.Gossip.State))
 	case *dynamov1.Envelope_GossipReply:
 		return asReply(gossipReply(in.GossipReply.State))
+	}
+	return backgroundMessage(in)
+}
+
+// backgroundMessage is message for the messages of background work.
+func backgroundMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+	switch in := in.Message.(type) {
 	case *dynamov1.Envelope_Pull:
 		return asRequest(pull(in.Pull))
 	case *dynamov1.Envelope_PullReply:
