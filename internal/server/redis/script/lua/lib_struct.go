@@ -17,7 +17,6 @@ import (
 const (
 	wordBytes       = 8
 	maxIntegerBytes = 32
-	maxOffset       = 1 << 30 // beyond every string, and far from an overflow
 )
 
 func structLibrary() *Table {
@@ -175,7 +174,7 @@ func structPack(s *State) int {
 func structUnpack(s *State) int {
 	slots, data, start := s.slots(), s.textArg(2), optional(s, s.int64Arg, 3, 1)
 	s.checkArg(start != 0, 3, "offset must be 1 or greater")
-	s.checkArg(start > 0 && start <= maxOffset, 2, "data string too short")
+	s.checkArg(start > 0 && start <= int64(len(data))+1, 2, "data string too short")
 	at, base := int(start-1), s.top
 	for p := range slots {
 		at += p.padding(at)
