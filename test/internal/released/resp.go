@@ -82,7 +82,7 @@ func encodeCommand(args []string) string {
 type redisReply struct {
 	kind     byte // first byte of the reply, or '_' for each kind of null
 	text     string
-	elements []redisReply // of an array '*', a set '~', or a map '%' in which values follow their keys
+	elements []redisReply // of an array '*', a set '~', a push '>', or a map '%' in which values follow their keys
 }
 
 func (c *redisConn) read() (r redisReply, err error) {
@@ -109,7 +109,7 @@ func (c *redisConn) read() (r redisReply, err error) {
 		return r, err
 	case '%':
 		n *= 2
-	case '*', '~':
+	case '*', '~', '>':
 	default:
 		return r, fmt.Errorf("unexpected reply %q", line)
 	}
@@ -132,12 +132,12 @@ func (r redisReply) String() string {
 		return "=" + strconv.Quote(r.text)
 	case '_':
 		return "nil"
-	case '*', '~', '%':
+	case '*', '~', '%', '>':
 		var all []string
 		for _, e := range r.elements {
 			all = append(all, e.String())
 		}
-		return fmt.Sprintf(map[byte]string{'*': "[%s]", '~': "~[%s]", '%': "{%s}"}[r.kind], strings.Join(all, " "))
+		return fmt.Sprintf(map[byte]string{'*': "[%s]", '~': "~[%s]", '%': "{%s}", '>': ">[%s]"}[r.kind], strings.Join(all, " "))
 	default:
 		return string(r.kind) + r.text
 	}
