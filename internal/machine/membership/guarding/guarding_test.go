@@ -83,9 +83,29 @@ func TestLateProposalChangesNothing(t *testing.T) {
 }
 
 func scenarios() []coretest.Scenario {
-	return []coretest.Scenario{{Name: "guarded-old-disk", Bug: bug.GuardedOldDisk, Run: func(t *testing.T) string {
-		return losesVote(t, func(f *first, _ *core.ShardReport) { f.disk.Reverted = true })
-	}}, {Name: "guarded-young-disk", Bug: bug.GuardedYoungDisk, Run: youngDisk}, {Name: "guarded-vote-early", Bug: bug.GuardedVoteEarly, Run: youngDisk}}
+	return []coretest.Scenario{
+		{Name: "guarded-old-disk", Bug: bug.GuardedOldDisk, Run: func(t *testing.T) string {
+			return losesVote(t, func(f *first, _ *core.ShardReport) { f.disk.Reverted = true })
+		}},
+		{Name: "guarded-wiped-disk", Bug: bug.GuardedWipedDisk, Run: wipedDisk},
+		{Name: "guarded-young-disk", Bug: bug.GuardedYoungDisk, Run: youngDisk},
+		{Name: "guarded-vote-early", Bug: bug.GuardedVoteEarly, Run: youngDisk},
+	}
+}
+
+// wipedDisk gives a node an empty disk while the guard still names its earlier one.
+func wipedDisk(t *testing.T) string {
+	f := start(t)
+	earlier := f.decide(1).Live[0].DiskOf("a").Instance
+	if f.Acceptor() != earlier {
+		t.Fatal("the first disk does not vote")
+	}
+	self := f.Roster.Self
+	self.Instance++
+	if f.Roster.SetSelf(self); f.Acceptor() == earlier {
+		return "the empty disk votes in place of the earlier one"
+	}
+	return ""
 }
 
 // youngDisk starts a copy whose last vote has the number 100. b knows no later one and answers first, and c knows one.
