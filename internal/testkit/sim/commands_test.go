@@ -213,7 +213,7 @@ func redisShapes(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	b.status.Layouts = core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
-	s := redis.New(redis.Options{Backend: b, Limits: rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute}, Logger: slog.New(slog.DiscardHandler)})
+	s := redis.New(redis.Options{Backend: b, Peers: noPeers{}, Limits: rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute}, Logger: slog.New(slog.DiscardHandler)})
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -330,3 +330,15 @@ func (b *recorder) Refuses(core.Op, core.Key, time.Duration) core.Code { return 
 
 // Status implements rules.Backend.
 func (b *recorder) Status() core.ClusterStatus { return b.status }
+
+// noPeers is the redis.Peers of a server that is alone.
+type noPeers struct{}
+
+func (noPeers) Broadcast(*core.Published) {}
+func (noPeers) Mono() time.Duration       { return 0 }
+func (noPeers) Agreed() core.Format       { return core.FormatNewest }
+
+func (noPeers) NextPublished(ctx context.Context) *core.Envelope {
+	<-ctx.Done()
+	return nil
+}
