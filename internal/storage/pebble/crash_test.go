@@ -18,6 +18,10 @@ import (
 // openDirectory opens a data directory on fs as a node does. Memtables are small, so
 // that they are flushed and compacted. The log begins in the middle of a script.
 func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
+	return openWithLog(fs, logAfter(16))
+}
+
+func openWithLog(fs vfs.FS, mayLog func() bool) (storage.Engine, storage.Identity, error) {
 	driver := pebble.Driver()
 	driver.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 		return pebble.Open(pebble.Options{Options: o, Folder: dir, Create: create, MemTableBytes: smallMemTable})
@@ -28,7 +32,7 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 		Node:       "n1",
 		CacheBytes: 1 << 20,
 		FS:         fs,
-		MayLog:     logAfter(16),
+		MayLog:     mayLog,
 	}, driver)
 }
 
@@ -36,7 +40,9 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 // logs, and flushes and compacts tables.
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
-	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "recycled log", "segment", "table", "manifest", "identity")
+	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "segment", "table", "manifest", "identity")
+	duringUpgrade := func(fs vfs.FS) (storage.Engine, storage.Identity, error) { return openWithLog(fs, nil) }
+	storagetest.CrashEverywhere(t, duringUpgrade, fileKind, "log", "recycled log", "table", "manifest")
 }
 
 // TestFailEverywhere makes each operation of the disk fail.
