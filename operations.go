@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -221,4 +222,150 @@ func notChanged(ctx context.Context, op string, reply *core.Reply) *Error {
 		e.Kind, e.Cause = endOf(ctx), ctx.Err()
 	}
 	return e
+}
+
+// LayoutProgress says how far a layout change is.
+type LayoutProgress struct {
+	Version uint64 // of the newest layout
+	// Phase is "copying" while new owners copy their partitions or guarded keys, "moved" while the last nodes
+	// begin to use the new layout, and "stable" otherwise.
+	Phase    string
+	WaitsFor []LayoutWait // the nodes that the change waits for, and those that refill
+}
+
+// LayoutWait is a node that a layout change waits for.
+type LayoutWait struct {
+	Node string
+	Why  string // a text that follows the node's name
+}
+
+// AwaitLayout waits until all changes of the cluster are complete, as far as this node knows: the
+// layout has the nodes and replicas that were asked for, all partitions are copied in all datacentres,
+// guarded keys have moved, empty disks are refilled, and nodes that leave have delivered everything, so that
+// they can be stopped.
+// Call it on the node that made the change or has the empty disk, because the others learn of it a little
+// later.
+//
+// It calls progress, which may be nil, at the beginning and when something has changed. If ctx ends
+// before, the error says what is missing.
+func (n *Node) AwaitLayout(ctx context.Context, progress func(LayoutProgress)) error {
+	var last LayoutProgress
+	return n.await(ctx, "await layout", func(st core.ClusterStatus) string {
+		p := progressOf(&st)
+		if progress != nil && (p.Version != last.Version || p.Phase != last.Phase || !slices.Equal(p.WaitsFor, last.WaitsFor)) {
+			progress(p)
+		}
+		last = p
+		switch {
+		case len(p.WaitsFor) > 1:
+			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why + ", and for others"
+		case len(p.WaitsFor) == 1:
+			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why
+		case st.ShownPhase() != core.PhaseDone:
+			return "the phase of the layout is " + p.Phase
+		}
+		return unstableDatacentre(&st)
+	})
+}
+
+// unstableDatacentre names a datacentre whose own copies are not complete, or returns "".
+func unstableDatacentre(st *core.ClusterStatus) string {
+	if st.Decisions.Home == "" {
+		return ""
+	}
+	for _, d := range nodestatus.DatacentresOf(st) {
+		if d.Phase != core.PhaseDone.String() {
+			return "the phase of datacentre " + d.Name + " is " + d.Phase
+		}
+	}
+	return ""
+}
+
+func progressOf(st *core.ClusterStatus) LayoutProgress {
+	p := LayoutProgress{Phase: st.ShownPhase().String()}
+	if newest := st.Layouts.Newest(); newest != nil {
+		p.Version = newest.Name().Number
+	}
+	for _, w := range operator.Waits(st) {
+		p.WaitsFor = append(p.WaitsFor, LayoutWait{string(w.Node), w.Why})
+	}
+	for i := range st.Members {
+		if m := &st.Members[i]; m.Fill.IsFilling() {
+			p.WaitsFor = append(p.WaitsFor, LayoutWait{string(m.ID), "it " + nodestatus.RefillOf(m).Doing()})
+		}
+	}
+	return p
+}
+
+// Replication says how far one datacentre is behind another one.
+type Replication struct {
+	From, To string // datacentres
+	// Lag is an upper limit: all owners in To have the writes that From has acknowledged longer ago than this. It is valid
+	// only if Measured is set, which takes a moment after the start of the node.
+	Lag      time.Duration
+	Measured bool
+	// Skipped has the nodes that were dead during the measurement. Lag does not cover writes stored by or for them.
+	Skipped  []string
+	Progress string // what the next measurement does or waits for, for people; empty between two measurements
+	Leaving  bool   // From refuses clients, to leave the cluster
+}
+
+// Drain is the progress of [Node.LeaveDatacentre].
+type Drain struct {
+	Datacentre string
+	Drained    bool   // all other datacentres have all its writes, so its nodes may be stopped
+	Progress   string // what the drain does or waits for, for people; empty when it is complete
+}
+
+// LeaveDatacentre drains the datacentre of this node, which must have its own copies. Its nodes answer clients with
+// ErrNotReady, also after a restart, and give all their writes to the other datacentres. After [Node.AwaitDrained], stop them,
+// and remove the datacentre with the command dynamo remove. [Node.CancelChange] lets it serve again.
+//
+// It is refused if guarded keys would be lost with the datacentre. The error is ErrUnsupported while a member may run an
+// older release.
+func (n *Node) LeaveDatacentre(ctx context.Context, datacentre string, options ...ChangeOption) (*ChangeResult, error) {
+	c := changeOf(core.DrainSite)
+	c.Datacentre = datacentre
+	if datacentre == "" {
+		c.setErr(errors.New("no datacentre is named"))
+	}
+	return n.change(ctx, c, options)
+}
+
+// AwaitDrained waits until the other datacentres have all writes of this node's datacentre. Call it on the node that has
+// run [Node.LeaveDatacentre]. It calls progress, which may be nil, at the beginning and when something has changed.
+//
+// The error is ErrChangeRefused if the datacentre is not leaving, for example because the drain was cancelled. If ctx ends
+// before, the error says what is missing.
+func (n *Node) AwaitDrained(ctx context.Context, progress func(Drain)) error {
+	const op = "await drained"
+	var last Drain
+	err := n.await(ctx, op, func(st core.ClusterStatus) string {
+		d := drainOf(nodestatus.DrainOf(&st))
+		if progress != nil && d != last {
+			progress(d)
+		}
+		last = d
+		return d.Progress
+	})
+	if err == nil && !last.Drained {
+		return &Error{Op: op, Kind: ErrChangeRefused, Detail: "this node's datacentre is not leaving"}
+	}
+	return err
+}
+
+func drainOf(d *nodestatus.Drain) Drain {
+	if d == nil {
+		return Drain{}
+	}
+	return Drain(*d)
+}
+
+func replicationOf(links []nodestatus.Replication) (all []Replication) {
+	for _, r := range links {
+		all = append(all, Replication{
+			From: r.From, To: r.To, Lag: r.Duration(), Measured: r.Lag > 0, Skipped: r.Skipped, Progress: r.Progress, Leaving: r.Leaving,
+		})
+	}
+	return all
 }
