@@ -1,4 +1,4 @@
-# Run `make` without arguments to list the targets.
+# Run `make` without arguments to list the common targets.
 
 GO := go
 
@@ -36,9 +36,12 @@ ENGINES   ?= pebble lss bolt badger memory
 # garbage collector runs less often.
 RARE_GC := GOGC=300 GOMEMLIMIT=3GiB
 
-.PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+.PHONY: help help-all
+help: LISTED := build|test|lint|fmt|long|race|sim|bench|docs|help-all
+help-all: LISTED := [a-z0-9-]+
+help-all: ## list all targets: further suites, measurements, clients, the console and releases
+help help-all:
+	@awk -F ':.*## ' '/^($(LISTED)):.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/dynamo
@@ -49,7 +52,7 @@ test: ## the quick tests, which need only Go and git
 	@$(GO) test -vet=off ./...
 
 .PHONY: slowest
-slowest: ## run these tests again, and list the ten slowest packages and tests
+slowest: ## run the quick tests again, and list the ten slowest packages and tests
 	@$(GO) test -json -count=1 ./... | $(GO) run ./test/slowest
 
 .PHONY: interfaces
@@ -279,7 +282,7 @@ generate-check: generate ## fail if the committed protobuf code is not up to dat
 
 .PHONY: generate
 generate: ## generate the protobuf code and the documentation of settings; the first run builds buf for minutes
-	@$(BUF) generate
+	@$(BUF) generate api --template api/buf.gen.yaml
 	@$(MAKE) docs
 
 # Folders with modules of their own bring their targets.

@@ -1,5 +1,5 @@
 // Package client reads and writes the keys of a cluster from another program. It uses the
-// messages of the gRPC service dynamo.v1.KV.
+// messages of the gRPC service dynamo.v1.KV. The clients for Python and TypeScript are in the folder clients.
 //
 //	c, err := client.New(ctx, []string{"10.0.0.1:7171", "10.0.0.2:7171"}, nil)
 //	if err != nil {

@@ -1,4 +1,4 @@
-# The plugins are pinned in tools/gen/go.mod.
+# The plugins are pinned in tools/gen/go.mod. Paths begin at the root of the repository.
 version: v2
 plugins:
   - local: [go, tool, -modfile=tools/gen/go.mod, protoc-gen-go]

@@ -1,7 +1,5 @@
-# The protocols of api/. `make generate` writes their code, which is committed.
+# The protocols in this folder. `make generate` writes their code, which is committed.
 version: v2
-modules:
-  - path: api
 lint:
   use:
     - STANDARD
