@@ -49,8 +49,8 @@ type Conn struct {
 	socket     *socket  // nil if writes without waiting are not possible
 	readSocket bool     // read from socket, because no data is buffered in Conn
 	records    *records // below TLS; nil without TLS, or if socket is nil
-	decrypted  bool     // package tls has returned all data that it can
-	encrypted  bool     // the rest that SendAtOnce has returned is in records
+	tlsDrained bool     // package tls has nothing to return until more data arrives
+	restQueued bool     // records holds the rest that SendAtOnce has returned, so Write must not encrypt it again
 	in         Reader
 	out        []byte // the frame that is being sent; its memory is reused
 
@@ -101,12 +101,12 @@ func (c *Conn) ReadNow(b []byte) (int, error) {
 		mode = readsNoMore
 	}
 	n, more, err := c.records.readAtOnce(c.Conn, b, mode)
-	c.decrypted = !more
+	c.tlsDrained = !more
 	return n, err
 }
 
 // HasBuffered reports whether package tls may have data that no poller would report. ReadNow returns it.
-func (c *Conn) HasBuffered() bool { return c.records != nil && !c.decrypted }
+func (c *Conn) HasBuffered() bool { return c.records != nil && !c.tlsDrained }
 
 // ReceiveNow is ReadNow for Next, and must be called only while More is false. full says that more data may have arrived.
 func (c *Conn) ReceiveNow() (full bool, err error) {
@@ -142,7 +142,7 @@ func (s source) Read(b []byte) (int, error) {
 		return c.socket.Read(b)
 	}
 	buffered, ok := c.Conn.(interface{ Buffered() int })
-	c.decrypted = false
+	c.tlsDrained = false
 	c.readSocket = c.socket != nil && c.records == nil && (!ok || buffered.Buffered() == 0)
 	return c.Read(b)
 }
@@ -199,7 +199,8 @@ func (c *Conn) SendAtOnce() (rest []byte) {
 		rest = rest[c.socket.writeAtOnce(rest):]
 	case len(rest) <= watchedBytes:
 		all, err := c.records.sendAtOnce(c.Conn, rest) // Finish meets the error again
-		if c.encrypted = !all && err == nil; all {
+		c.restQueued = !all && err == nil
+		if all {
 			rest = nil
 		}
 	}
@@ -232,10 +233,11 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		return c.Conn.Write(b)
 	}
 	for part := range slices.Chunk(b, watchedBytes) {
-		if !c.encrypted {
+		if !c.restQueued {
 			_, err = c.records.sendAtOnce(c.Conn, part)
 		}
-		if c.encrypted = false; err == nil {
+		c.restQueued = false
+		if err == nil {
 			err = c.records.finish()
 		}
 		if err != nil {

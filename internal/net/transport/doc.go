@@ -2,7 +2,7 @@
 // splits, connects and receives in the same way for all protocols. A protocol is a Carrier for
 // sending, and a server that passes what it receives to the Transport:
 //
-//	framed      frames over TCP; the default
+//	tcpframes   frames over TCP; the default
 //	grpcstream  a gRPC stream; also for nodes of the first release
 //	httpjson    JSON over HTTP
 //

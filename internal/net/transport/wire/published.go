@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -10,6 +9,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -26,19 +26,13 @@ func published(in *dynamov1.Published) (core.Message, error) {
 		return nil, fmt.Errorf("a publisher has sent %d messages, the last %d ns ago; both must be below 2^63", in.Before, in.Quiet)
 	}
 	m := &core.Published{Before: in.Before, Quiet: time.Duration(in.Quiet)}
-	for rest, size := in.Messages, 0; len(rest) > 0; {
-		var one core.Publication
-		for _, part := range []*[]byte{&one.Channel, &one.Data} {
-			var n int
-			if *part, n = protowire.ConsumeBytes(rest); n < 0 {
-				return nil, errors.New("a published message is cut off")
-			}
-			rest = rest[n:]
-		}
-		if size += one.Size(); size > core.MaxPublishedBytes || len(one.Channel) > id.MaxKeyBytes {
-			return nil, fmt.Errorf("published messages can have %d bytes together, and a channel %d", core.MaxPublishedBytes, id.MaxKeyBytes)
+	r := decode.NewReader(in.Messages)
+	for size := 0; r.Len() > 0; {
+		one := core.Publication{Channel: r.Bytes(id.MaxKeyBytes), Data: r.Bytes(core.MaxPublishedBytes)}
+		if size += one.Size(); size > core.MaxPublishedBytes {
+			return nil, fmt.Errorf("published messages can have %d bytes together", core.MaxPublishedBytes)
 		}
 		m.Messages = append(m.Messages, one)
 	}
-	return m, nil
+	return m, r.End()
 }
