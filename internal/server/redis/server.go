@@ -32,7 +32,7 @@ type Peers interface {
 type Options struct {
 	Backend     rules.Pipeline
 	Peers       Peers
-	Pollers     *poll.Group // whose rounds end with the work of Backend.Process; nil: each connection has a goroutine
+	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
 	Users       *users.Guard      // nil: clients may do everything

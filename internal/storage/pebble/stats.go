@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
 
 // stallCounter counts how often and how long pebble made commits wait, by the first
@@ -19,8 +18,8 @@ type stallCounter struct {
 	reason storage.StallReason
 	since  time.Time // start of the current stall; zero if there is none
 
-	ofLog     storage.Stalls      // the stalls of the log that are in counts
-	logReason storage.StallReason // of its further stalls
+	countedLogStalls storage.Stalls      // the part of the log's stalls that counts includes
+	logStallReason   storage.StallReason // the reason under which the rest will be counted
 }
 
 func (s *stallCounter) begin(i pebble.WriteStallBeginInfo) {
@@ -47,25 +46,25 @@ func (s *stallCounter) end() {
 }
 
 // addLog adds the new stalls of the log to the counts. The caller holds s.mu.
-func (s *stallCounter) addLog(log *writeback.Log) {
-	all := log.Stalls()
-	s.counts[s.logReason].Count += all.Count - s.ofLog.Count
-	s.counts[s.logReason].Spent += all.Spent - s.ofLog.Spent
-	s.ofLog = all
+func (s *stallCounter) addLog(all storage.Stalls) {
+	s.counts[s.logStallReason].Count += all.Count - s.countedLogStalls.Count
+	s.counts[s.logStallReason].Spent += all.Spent - s.countedLogStalls.Spent
+	s.countedLogStalls = all
 }
 
 // countLogStalls sets the reason for the next stalls of the log.
 func (e *Engine) countLogStalls(reason storage.StallReason) {
 	e.stalls.mu.Lock()
 	defer e.stalls.mu.Unlock()
-	e.stalls.addLog(e.log)
-	e.stalls.logReason = reason
+	e.stalls.addLog(e.log.Stalls())
+	e.stalls.logStallReason = reason
 }
 
-// addTo adds the counts to stats, including the current stall.
-func (s *stallCounter) addTo(stats *storage.Stats) {
+// addTo adds the counts to stats, including the current stall. It calls logStalls under the lock, so that no count shrinks.
+func (s *stallCounter) addTo(stats *storage.Stats, logStalls func() storage.Stalls) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.addLog(logStalls())
 	stats.StallsBy = s.counts
 	if !s.since.IsZero() {
 		stats.StallsBy[s.reason].Spent += time.Since(s.since)
@@ -101,10 +100,7 @@ func (e *Engine) Stats() storage.Stats {
 		Scrub:          e.scrubber.progress(),
 	}
 	e.log.AddStats(&stats)
-	e.stalls.mu.Lock()
-	e.stalls.addLog(e.log)
-	e.stalls.mu.Unlock()
-	e.stalls.addTo(&stats)
+	e.stalls.addTo(&stats, e.log.Stalls)
 	return stats
 }
 

@@ -18,7 +18,7 @@ func TestStalls(t *testing.T) {
 		want := func(count uint64, spent time.Duration) {
 			t.Helper()
 			var got storage.Stats
-			s.addTo(&got)
+			s.addTo(&got, func() storage.Stalls { return storage.Stalls{} })
 			if got.Stalls != count || got.Stalled != spent {
 				t.Errorf("%d stalls of %v; want %d of %v", got.Stalls, got.Stalled, count, spent)
 			}
