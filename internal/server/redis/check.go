@@ -210,8 +210,8 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 func (c *seenCommand) exceedsLimit(t *Target) bool {
 	mostBytes := id.MaxValueBytes
 	switch {
-	case c.name == "publish":
-		return len(c.Args[1]) > id.MaxKeyBytes || len(c.Args[2]) > onekey.MaxMessageBytes
+	case c.name == "publish": // Add has checked the number of arguments
+		return onekey.IsTooLarge(core.Publication{Channel: c.Args[1], Data: c.Args[2]})
 	case t.Database != 0:
 		mostBytes = core.MaxGuardedBytes
 	}
@@ -229,7 +229,7 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 		return c.name, refusal.InTransaction
 	case t.Database == 0 && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
-	case len(seen.keys) > core.MaxTransactionKeys, seen.size > maxTransactionBytes, seen.scripts > maxTransactionScripts:
+	case len(seen.keys) > core.MaxTransactionKeys, isTooLargeTransaction(seen.size, seen.scripts):
 		return c.name, refusal.Limit
 	}
 	return "", refusal.None

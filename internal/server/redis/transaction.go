@@ -132,7 +132,7 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.name) + " after EXEC")
-	case t.size > maxTransactionBytes || t.scripts > maxTransactionScripts:
+	case isTooLargeTransaction(t.size, t.scripts):
 		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d scripts and %d MiB, of which each command takes %d KiB and its arguments",
 			maxTransactionScripts, maxTransactionBytes>>20, jobBytes>>10))
 	case !t.reserve(&c.session.server.arriving):

@@ -106,6 +106,10 @@ func hasTooLongScript(name string, args [][]byte) bool {
 	return false
 }
 
+func isTooLargeTransaction(size int64, scripts int) bool {
+	return size > maxTransactionBytes || scripts > maxTransactionScripts
+}
+
 func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }
 
 // Refusals returns the counts of the commands that the node has refused as unsupported.

@@ -68,7 +68,7 @@ func (e *Effects) Publish(m core.Publication) Reply {
 		return Abort("ERR this command cannot publish")
 	}
 	total := e.bytes + m.Size()
-	if len(m.Channel) > id.MaxKeyBytes || len(m.Data) > MaxMessageBytes || total > maxPublishedBytes {
+	if IsTooLarge(m) || total > maxPublishedBytes {
 		e.Refuse("publish", refusal.Limit)
 		return Abort(fmt.Sprintf("ERR a message can have %d KiB, its channel %d bytes, and all messages of a script or transaction %d MiB; "+
 			"store large data in a key, and publish its name", MaxMessageBytes>>10, id.MaxKeyBytes, maxPublishedBytes>>20))
@@ -84,4 +84,9 @@ func (e *Effects) Publish(m core.Publication) Reply {
 func Publish(m core.Publication) Command {
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) { return v, env.Effects.Publish(m) }
 	return Command{Apply: apply, ReadOnly: true, If: core.IfVersion}
+}
+
+// IsTooLarge reports whether the channel or the data of a message exceeds its limit.
+func IsTooLarge(m core.Publication) bool {
+	return len(m.Channel) > id.MaxKeyBytes || len(m.Data) > MaxMessageBytes
 }
