@@ -351,20 +351,11 @@ func (w *workload) noteBegin(o *operation) {
 	w.report.Stats.operation(o)
 }
 
-// noteEarlier records what an operation must find.
+// noteEarlier records when an operation begins, and which earlier writes it must see.
 func (w *workload) noteEarlier(o *operation) {
 	o.began = w.now
 	if o.write != nil && o.key.mixed != nil {
-		o.write.covered = o.key.forgottenFor(o.write)
-	}
-	switch {
-	case o.write == nil || o.key.mixed == nil:
-	case o.write.context != nil:
-		o.write.covered.AddAll(o.write.context.seen)
-	case o.strict && o.mayNotRead(): // it needs only W owners
-		o.mustFind = w.history.mustSee(o, min(w.plan.R, o.write.required))
-	case o.strict:
-		o.mustFind = w.history.mustSee(o, w.plan.R)
+		w.noteBeforeMixedWrite(o)
 	}
 	switch {
 	case !o.strict: // quorums with fallbacks may not overlap
@@ -373,6 +364,19 @@ func (w *workload) noteEarlier(o *operation) {
 		w.history.noteEarlierReads(o)
 	case o.op == core.OpDelete && o.options.Overwrite, o.op == core.OpUpdate:
 		o.mustSee = w.history.mustSee(o, w.plan.R)
+	}
+}
+
+// noteBeforeMixedWrite records what a write to a mixed key has seen already, and what it must find at the owners.
+func (w *workload) noteBeforeMixedWrite(o *operation) {
+	o.write.covered = o.key.forgottenFor(o.write)
+	switch {
+	case o.write.context != nil:
+		o.write.covered.AddAll(o.write.context.seen)
+	case o.strict && o.mayNotRead(): // such a put may hear from only W owners
+		o.mustFind = w.history.mustSee(o, min(w.plan.R, o.write.required))
+	case o.strict:
+		o.mustFind = w.history.mustSee(o, w.plan.R)
 	}
 }
 

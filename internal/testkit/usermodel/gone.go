@@ -3,6 +3,8 @@ package usermodel
 import (
 	"slices"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // mustBeGone reports whether the read must not have an item. Several writes may have added the same member.
@@ -57,28 +59,41 @@ func (v verdicts) mayMissType(n int, typ Type) bool {
 }
 
 // latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set for write i: "the expiry
-// that is further in the future wins". A write that finds the key expired moves nothing, unless a concurrent life has begun in time:
-// "Lives that overlap in time expire together".
+// that is further in the future wins".
 func (v verdicts) latestExpiry(n, i int) time.Duration {
-	e := &v.Writes[n]
-	latest, isIncrement := e.Expiry, v.Writes[i].Type == Value && !v.Writes[i].RemovesAll
+	latest := v.Writes[n].Expiry
+	for {
+		next := latest
+		for k := range v.Writes {
+			if o := &v.Writes[k]; o.Expiry > next && v.mayExtend(k, n, i) && !v.comesTooLate(o, n, latest) {
+				next = o.Expiry
+			}
+		}
+		if next == latest {
+			return latest
+		}
+		latest = next // further writes may be in time for this expiry
+	}
+}
+
+// mayExtend reports whether the expiry of write k competes with the one that write n has set for write i.
+func (v verdicts) mayExtend(k, n, i int) bool {
+	other, setter, adder := &v.Writes[k], &v.Writes[n], &v.Writes[i]
+	replaced := setter.Seen.Has(k) || setter.RemovesAll && other.precedes(setter)
+	if replaced || other.Outcome == audit.NotWritten {
+		return false
+	}
+	isIncrement := adder.Type == Value && !adder.RemovesAll
+	mayBeOlderLife := isIncrement && !adder.precedes(other) // a put can be the older life of a counter
+	return other.ChangesTTL() || mayBeOlderLife
+}
+
+// comesTooLate reports whether w has certainly found the key of write n expired, if that expires at the given time. This is not certain
+// if a concurrent life has begun in time: "Lives that overlap in time expire together".
+func (v verdicts) comesTooLate(w *Write, n int, expiry time.Duration) bool {
 	mayBeginLife := func(k int, o *Write) bool {
-		return k != n && len(o.Adds) > 0 && !e.Seen.Has(k) && !v.hasPassed(latest, o.Began) && !v.keepsExpiry(k, n)
+		isUnseenAddition := k != n && len(o.Adds) > 0 && !v.Writes[n].Seen.Has(k)
+		return isUnseenAddition && !v.hasPassed(expiry, o.Began) && !v.keepsExpiry(k, n)
 	}
-	moves := func(k int, o *Write) bool {
-		replaced := e.Seen.Has(k) || e.RemovesAll && o.precedes(e)
-		extends := o.ChangesTTL() || isIncrement && !v.Writes[i].precedes(o) // a put can be the older life of a counter
-		if !extends || o.Expiry <= latest || replaced {
-			return false
-		}
-		if tooLate := o.Seen.Has(n) && v.hasPassed(latest, o.Began); tooLate && !v.Any(mayBeginLife) {
-			return false
-		}
-		latest = o.Expiry
-		return true
-	}
-	for moved := true; moved; {
-		moved = v.Any(moves)
-	}
-	return latest
+	return w.Seen.Has(n) && v.hasPassed(expiry, w.Began) && !v.Any(mayBeginLife)
 }
