@@ -82,24 +82,24 @@ type Config struct {
 
 // AntiEntropy compares and repairs the partitions of one shard.
 type AntiEntropy struct {
-	config     Config
-	local      Local
-	pool       *admission.SlotPool
-	rng        *rand.Rand
-	caller     *peercall.Caller
-	view       *core.View
-	peers      []*peer        // other owners of this shard's partitions, sorted by ID
-	dirty      []*dirty       // oldest first
-	required   []*required    // oldest first
-	next       nextExchange   // the exchange that starts next
-	due        time.Duration  // Mono, when next starts; core.Never if there is none
-	exchange   *exchange      // the current exchange, or nil
-	generation uint32         // of the latest request; answers to older ones are ignored
-	slot       admission.Slot // of the exchange
-	paused     bool           // the exchange waits only for its slot
-	buildSlot  admission.Slot // of building trees
-	scrub      scrubPlan
-	disks      uint64 // the View.Disks for which the partitions are being compared, or were
+	config    Config
+	local     Local
+	pool      *admission.SlotPool
+	rng       *rand.Rand
+	sender    peercall.Sender
+	view      *core.View
+	peers     []*peer                  // other owners of this shard's partitions, sorted by ID
+	dirty     []*dirty                 // oldest first
+	required  []*required              // oldest first
+	next      nextExchange             // the exchange that starts next
+	due       time.Duration            // Mono, when next starts; core.Never if there is none
+	exchange  *exchange                // the current exchange, or nil
+	requests  peercall.Table[*request] // of the exchange, pending or not, by the slots of their IDs
+	slot      admission.Slot           // of the exchange
+	paused    bool                     // the exchange waits only for its slot
+	buildSlot admission.Slot           // of building trees
+	scrub     scrubPlan
+	disks     uint64 // the View.Disks for which the partitions are being compared, or were
 
 	counters core.AntiEntropyCounters
 	totals   core.TreeReport // only Exchanges, Differing and Repaired
@@ -118,7 +118,7 @@ func New(c Config, local Local, pool *admission.SlotPool) *AntiEntropy {
 		local:  local,
 		pool:   pool,
 		rng:    rng,
-		caller: peercall.New(c.Retry, rng),
+		sender: peercall.Sender{Caller: peercall.New(c.Retry, rng), Machine: core.MachineAntiEntropy, Shard: c.Shard, Start: c.Start},
 		view:   &core.View{Self: c.Self},
 		due:    core.Never,
 		scrub:  scrubPlan{due: core.Never},
@@ -130,7 +130,7 @@ func New(c Config, local Local, pool *admission.SlotPool) *AntiEntropy {
 // Count adds the counters since the start. Progress returns the other ones.
 func (a *AntiEntropy) Count(to *core.Counters) {
 	to.Add(&core.Counters{AntiEntropy: a.counters})
-	a.caller.Count(to)
+	a.sender.Count(to)
 }
 
 // SetView installs a new view. The current exchange ends if the stamp has changed or its peer
@@ -138,13 +138,13 @@ func (a *AntiEntropy) Count(to *core.Counters) {
 func (a *AntiEntropy) SetView(now core.Now, v *core.View, out *core.Out) {
 	same := v.Stamp() == a.view.Stamp() && v.HasSameSites(a.view)
 	a.view = v
-	a.caller.SetView(v)
+	a.sender.SetView(v)
 	if !same {
 		a.end(now, retryPause)
 		a.planPeers(now)
 		a.changed = true
 	}
-	if x := a.exchange; x != nil && !a.available(x.peer.node) {
+	if x := a.exchange; x != nil && !a.sender.IsReachable(x.peer.node) {
 		a.counters.Failed++
 		a.end(now, 0)
 	}
@@ -210,9 +210,7 @@ func (a *AntiEntropy) MarkDirty(p ring.Partition) {
 func (a *AntiEntropy) Tick(now core.Now, out *core.Out) {
 	a.scrubIfDue(now)
 	a.build(now, out)
-	if a.exchange != nil {
-		a.expireRequests(now, out)
-	}
+	a.expireRequests(now, out)
 	a.advance(now, out)
 }
 
@@ -240,10 +238,11 @@ func (a *AntiEntropy) Next() (time.Duration, bool) {
 	if a.local.Trees().Building > 0 {
 		at = a.pool.RetryAt(&a.buildSlot)
 	}
-	if a.exchange != nil {
-		at = min(at, a.exchangeDue())
-	} else {
+	at = min(at, a.requests.NextDue())
+	if a.exchange == nil {
 		at = min(at, max(a.due, a.pool.RetryAt(&a.slot)))
+	} else if a.paused {
+		at = min(at, a.pool.PausedUntil(&a.slot))
 	}
 	if a.changed && !a.view.Stamp().IsZero() {
 		at = min(at, a.reportedAt+reportInterval)
@@ -253,8 +252,8 @@ func (a *AntiEntropy) Next() (time.Duration, bool) {
 
 // Deliver handles a peer's answer.
 func (a *AntiEntropy) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	if r := a.awaited(e.Req, e.From); r != nil {
-		a.answered(now, r, e, out)
+	if r, t := a.requests.Awaited(e.Req, e.From); t != nil {
+		a.answered(now, r, t, e, out)
 		a.advance(now, out)
 	}
 }
@@ -262,8 +261,8 @@ func (a *AntiEntropy) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 // SendFailed handles a request that was not sent. The exchange ends, because the peer cannot be
 // reached.
 func (a *AntiEntropy) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	if r := a.awaited(e.Req, e.To); r != nil && !e.Reply {
-		a.failed(now, r, peercall.NotSent, out)
+	if _, t := a.requests.Awaited(e.Req, e.To); t != nil && !e.Reply {
+		a.failed(now, t, peercall.NotSent, out)
 	}
 }
 
@@ -291,10 +290,4 @@ func (a *AntiEntropy) Progress() core.TreeReport {
 		r.Compared += p.compared()
 	}
 	return r
-}
-
-// available reports whether a peer is alive and its breaker is closed.
-func (a *AntiEntropy) available(n id.Node) bool {
-	p, ok := a.view.Peer(n)
-	return ok && p.Status == core.Alive && !a.caller.Open(n)
 }

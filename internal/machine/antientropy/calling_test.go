@@ -83,8 +83,8 @@ func TestOldSetsAreNotSentAgain(t *testing.T) {
 	c := newCluster(t, 16, 2, 1, 1)
 	for _, h := range c.nodes {
 		s := h.shards[0]
-		s.caller = peercall.New(backoff.Policy{Retries: 10, Base: 20 * time.Second, Factor: 2, Max: time.Minute}, s.rng)
-		s.caller.SetView(s.view)
+		s.sender.Caller = peercall.New(backoff.Policy{Retries: 10, Base: 20 * time.Second, Factor: 2, Max: time.Minute}, s.rng)
+		s.sender.SetView(s.view)
 	}
 	c.put(0, "key", "v")
 	c.put(1, "key", "w")

@@ -21,7 +21,7 @@ func (a *AntiEntropy) searchLeaves(now core.Now, out *core.Out) bool {
 		return true
 	}
 	a.pool.Charge(now.Mono, &a.slot, admission.MessageCost+n*merkle.CellBytes<<depth)
-	a.send(now, treeSlot, &a.exchange.treeRequest, w.partition, &core.CellsAsk{Leaves: leaves, Depth: depth}, out)
+	a.send(now, treeSlot, w.partition, &core.CellsAsk{Leaves: leaves, Depth: depth}, out)
 	return false
 }
 

@@ -53,42 +53,14 @@ const (
 	minFetches     = 2
 )
 
-// request is a request to the peer, with its retries.
+// request is a request to the peer, with its retries. Its target counts the tries that have timed out.
 type request struct {
-	pending  bool // it has no result yet
-	call     peercall.Call
+	peercall.Request
 	began    time.Duration // Mono, of the first try
-	retrying bool          // the latest try has failed, and the next one starts at due
-	due      time.Duration // Mono, when the latest try times out or the next one starts
+	retrying bool          // the latest try has failed, and the next one has not started
 	timeout  time.Duration // of the latest try
-	tries    int           // that have timed out
 	size     int           // bytes of the set that it sends
 	envelope core.Envelope
-}
-
-// awaited returns the pending request to a node with this ID, or nil.
-func (a *AntiEntropy) awaited(req core.ReqID, n id.Node) *request {
-	if a.exchange == nil || n != a.exchange.peer.node {
-		return nil
-	}
-	for r := range a.exchange.pending {
-		if r.envelope.Req == req {
-			return r
-		}
-	}
-	return nil
-}
-
-// pending yields the pending requests, in the order of their slots.
-func (x *exchange) pending(yield func(*request) bool) {
-	if x.treeRequest.pending && !yield(&x.treeRequest) {
-		return
-	}
-	for i := range x.keys {
-		if r := &x.keys[i].request; r.pending && !yield(r) {
-			return
-		}
-	}
 }
 
 // unresolved returns the partitions that must be compared again, in ascending order.
@@ -101,78 +73,50 @@ func (x *exchange) unresolved() []ring.Partition {
 	return slices.Compact(left)
 }
 
-// keyPending reports whether a request about a key is pending.
-func (x *exchange) keyPending() bool {
-	for i := range x.keys {
-		if x.keys[i].pending {
-			return true
-		}
-	}
-	return false
-}
-
-// keysDone reports whether all keys that were found so far are exchanged.
-func (x *exchange) keysDone() bool { return !x.keyPending() && len(x.queue)+len(x.large) == 0 }
-
-// send sends a new request. slot is the one in its ID.
-func (a *AntiEntropy) send(now core.Now, slot uint32, r *request, p ring.Partition, m core.Message, out *core.Out) {
-	a.generation++
-	size := 0
+// send sends a new request about a partition, in a slot that has no pending request.
+func (a *AntiEntropy) send(now core.Now, slot int, p ring.Partition, m core.Message, out *core.Out) {
+	r, to := a.requests[slot], a.exchange.peer.node
+	*r = request{Request: peercall.NewRequest(p, []id.Node{to}), began: now.Mono}
+	r.ID = a.sender.NewID(uint32(slot))
+	r.envelope = a.sender.Envelope(to, p, r.ID, 0, m)
 	if m, ok := m.(*core.Apply); ok {
-		size = m.Set.Size()
+		r.size = m.Set.Size()
 	}
-	*r = request{pending: true, size: size, began: now.Mono, envelope: core.Envelope{
-		From: a.config.Self, To: a.exchange.peer.node, Cluster: a.view.Cluster, Start: a.config.Start,
-		Req:       core.NewReqID(a.config.Shard, core.MachineAntiEntropy, slot, a.generation),
-		Partition: p, Stamp: a.view.Stamp(), Msg: m,
-	}}
-	a.try(now, r, out)
+	a.try(now, r, r.Target(to), out)
 }
 
 // try sends a request for the first time or again.
-func (a *AntiEntropy) try(now core.Now, r *request, out *core.Out) {
-	a.caller.Try(&r.call, r.envelope.To)
-	r.timeout = a.answerTimeout(r)
+func (a *AntiEntropy) try(now core.Now, r *request, t *peercall.Target, out *core.Out) {
+	a.sender.Try(&t.Call, t.Node)
+	r.timeout = a.answerTimeout(r, t)
 	r.envelope.Deadline = now.Mono + r.timeout
-	r.retrying, r.due = false, r.envelope.Deadline
+	r.retrying, t.Due = false, r.envelope.Deadline
 	out.Sends = append(out.Sends, r.envelope)
 }
 
 // answerTimeout returns how long the peer may take to answer. It grows with the size of the sets
 // that are being sent to the peer. Only the peer knows the size of its answer. So the timeout
 // also doubles with each retry of a key, and after each exchange that ended with a timeout.
-func (a *AntiEntropy) answerTimeout(r *request) time.Duration {
+func (a *AntiEntropy) answerTimeout(r *request, t *peercall.Target) time.Duration {
 	x := a.exchange
 	bytes := 0
-	for other := range x.pending {
+	for other := range a.requests.Unacked() {
 		bytes += other.size
 	}
 	doublings := x.peer.timeouts
 	if r != &x.treeRequest {
-		doublings += r.tries
+		doublings += t.Tries
 	}
 	return min(peercall.Wait(bytes, 0)<<min(doublings, 10), id.MaxMessageAge/2)
 }
 
-// exchangeDue returns when the current exchange needs a Tick.
-func (a *AntiEntropy) exchangeDue() time.Duration {
-	at := core.Never
-	for r := range a.exchange.pending {
-		at = min(at, r.due)
-	}
-	if a.paused {
-		at = min(at, a.pool.PausedUntil(&a.slot))
-	}
-	return at
-}
-
 // inFlight reports whether a request of the exchange is pending.
-func (x *exchange) inFlight() bool { return x.treeRequest.pending || x.keyPending() }
+func (a *AntiEntropy) inFlight() bool { return slices.ContainsFunc(a.requests, (*request).Pending) }
 
 // mayContinue reports whether the exchange may send its next request. If other work waits for the
 // slot, the exchange pauses until its pending requests have ended.
 func (a *AntiEntropy) mayContinue(now core.Now) bool {
-	if a.exchange.inFlight() {
+	if a.inFlight() {
 		a.paused = !a.pool.MayContinue(now.Mono, &a.slot)
 	} else {
 		a.paused = !a.pool.MayStep(now.Mono, &a.slot)
@@ -184,33 +128,31 @@ func (a *AntiEntropy) mayContinue(now core.Now) bool {
 // any retry. A set is not sent again when it is older than a message may be, because its tombstones
 // may have been removed since (docs/design.md, "Message age").
 func (a *AntiEntropy) expireRequests(now core.Now, out *core.Out) {
-	for r := range a.exchange.pending {
-		switch {
-		case r.due > now.Mono:
-		case r.retrying:
-			a.try(now, r, out) // its breaker is closed, or the exchange would have ended
-		default:
-			r.tries++
-			from := now.Mono
-			if r != &a.exchange.treeRequest {
-				from += r.timeout // the answer may be a large set that still arrives
-			}
-			at, again := a.caller.Retry(from, &r.call, peercall.NoReply, r.began+id.MaxMessageAge, out)
-			if !again {
-				a.counters.Failed++
-				a.exchange.peer.timeouts++
-				a.end(now, retryPause)
-				return
-			}
-			r.retrying, r.due = true, at
+	for r, t := range a.requests.DueBy(now.Mono) {
+		if r.retrying {
+			a.try(now, r, t, out) // its breaker is closed, or the exchange would have ended
+			continue
 		}
+		t.Tries++
+		from := now.Mono
+		if r != &a.exchange.treeRequest {
+			from += r.timeout // the answer may be a large set that still arrives
+		}
+		at, again := a.sender.Retry(from, &t.Call, peercall.NoReply, r.began+id.MaxMessageAge, out)
+		if !again {
+			a.counters.Failed++
+			a.exchange.peer.timeouts++
+			a.end(now, retryPause)
+			return
+		}
+		r.retrying, t.Due = true, at
 	}
 }
 
 // failed ends the exchange because the peer cannot be reached or gave an invalid answer.
-func (a *AntiEntropy) failed(now core.Now, r *request, why peercall.Reason, out *core.Out) {
+func (a *AntiEntropy) failed(now core.Now, t *peercall.Target, why peercall.Reason, out *core.Out) {
 	a.counters.Failed++
-	a.caller.Failed(&r.call, why, out)
+	a.sender.Failed(&t.Call, why, out)
 	a.end(now, retryPause)
 }
 
@@ -248,7 +190,7 @@ func (a *AntiEntropy) yields(now core.Now) bool {
 func (a *AntiEntropy) step(now core.Now, out *core.Out) bool {
 	x := a.exchange
 	if a.yields(now) {
-		if x.inFlight() {
+		if a.inFlight() {
 			a.paused = false
 			return false
 		}
@@ -258,7 +200,7 @@ func (a *AntiEntropy) step(now core.Now, out *core.Out) bool {
 	}
 	a.startKeys(now, out)
 	switch {
-	case x.treeRequest.pending || !a.mayContinue(now):
+	case x.treeRequest.Pending() || !a.mayContinue(now):
 		return false
 	case x.walk != nil:
 		return a.stepWalk(now, out)
@@ -284,59 +226,52 @@ func (a *AntiEntropy) compareRoots(now core.Now, out *core.Out) {
 		m.Nodes = append(m.Nodes, uint32(p))
 		m.Hashes = append(m.Hashes, core.TreeHash(a.local.Tree(p).Root()))
 	}
-	a.send(now, treeSlot, &x.treeRequest, x.comparing[0], m, out)
+	a.send(now, treeSlot, x.comparing[0], m, out)
 }
 
 // answered handles the answer to a pending request.
-func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *core.Out) {
+func (a *AntiEntropy) answered(now core.Now, r *request, t *peercall.Target, e *core.Envelope, out *core.Out) {
 	x := a.exchange
 	n := int(e.Req.Slot()) - firstKeySlot
 	switch m := e.Msg.(type) {
 	case *core.Refused:
-		a.caller.Refused(&r.call)
+		a.sender.Refused(&t.Call)
 		a.refused(now, n, m, e, out)
 	case *core.TreeDiffer:
 		if asked, ok := r.envelope.Msg.(*core.TreeCompare); ok {
-			a.completed(now, r, out)
+			a.sender.Acknowledge(now, t, out)
 			a.nodesDiffer(asked, m)
 		}
 	case *core.CellsReply:
 		if asked, ok := r.envelope.Msg.(*core.CellsAsk); ok {
 			if !a.receiveCells(asked, m) {
-				a.failed(now, r, peercall.NoReply, out)
+				a.failed(now, t, peercall.NoReply, out)
 				return
 			}
-			a.completed(now, r, out)
+			a.sender.Acknowledge(now, t, out)
 		}
 	case *core.BucketReply:
 		if asked, ok := r.envelope.Msg.(*core.BucketAsk); ok {
 			if !a.receiveKeys(asked, m) {
-				a.failed(now, r, peercall.NoReply, out)
+				a.failed(now, t, peercall.NoReply, out)
 				return
 			}
-			a.completed(now, r, out)
+			a.sender.Acknowledge(now, t, out)
 		}
 	case *core.ReadReply:
 		if n >= 0 && !x.keys[n].pushing {
-			a.completed(now, r, out)
+			a.sender.Acknowledge(now, t, out)
 			a.slot.SetRemoteRate(m.Rate)
 			a.fetched(now, n, m, out)
 		}
 	case *core.Applied:
 		if n >= 0 && x.keys[n].pushing {
-			a.completed(now, r, out)
+			a.sender.Acknowledge(now, t, out)
 			a.slot.SetRemoteRate(m.Rate)
 			x.keys[n].repaired = true
 			a.endKey(now, n)
 		}
 	}
-}
-
-// completed notes that a request was answered. The latency is not reported, because the peer may
-// have read many keys for the answer.
-func (a *AntiEntropy) completed(now core.Now, r *request, out *core.Out) {
-	r.pending = false
-	a.caller.Answered(now.Mono, &r.call, 0, out)
 }
 
 // refused ends the exchange, unless the peer has refused only one sibling set. If the peer's disk

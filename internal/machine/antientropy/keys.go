@@ -1,6 +1,8 @@
 package antientropy
 
 import (
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -27,7 +29,7 @@ type keyExchange struct {
 func (a *AntiEntropy) startKeys(now core.Now, out *core.Out) {
 	x := a.exchange
 	for i := range x.keys {
-		for !x.keys[i].pending {
+		for !x.keys[i].Pending() {
 			from := a.nextKeys()
 			if from == nil || out.Failed != nil || !a.mayContinue(now) {
 				return
@@ -42,7 +44,7 @@ func (a *AntiEntropy) startKeys(now core.Now, out *core.Out) {
 			case d.missing && !a.local.HasSpace(): // this node could not store it
 				a.notFetched()
 			default:
-				a.sendKey(now, i, &core.Read{Key: d.key}, out)
+				a.send(now, firstKeySlot+i, x.walk.partition, &core.Read{Key: d.key}, out)
 			}
 		}
 	}
@@ -54,12 +56,12 @@ func (a *AntiEntropy) nextKeys() *[]difference {
 	x := a.exchange
 	fetches := 0
 	for i := range x.keys {
-		if x.keys[i].pending && !x.keys[i].pushing {
+		if x.keys[i].Pending() && !x.keys[i].pushing {
 			fetches++
 		}
 	}
 	switch {
-	case len(x.large) > 0 && !x.sendsLarge():
+	case len(x.large) > 0 && !a.sendsLarge():
 		return &x.large
 	case len(x.queue) > 0 && (x.queue[0].push || fetches < x.maxFetches):
 		return &x.queue
@@ -68,18 +70,8 @@ func (a *AntiEntropy) nextKeys() *[]difference {
 }
 
 // sendsLarge reports whether a large set is being sent to the peer.
-func (x *exchange) sendsLarge() bool {
-	for i := range x.keys {
-		if x.keys[i].pending && x.keys[i].size > id.LargeBytes {
-			return true
-		}
-	}
-	return false
-}
-
-func (a *AntiEntropy) sendKey(now core.Now, n int, m core.Message, out *core.Out) {
-	x := a.exchange
-	a.send(now, uint32(firstKeySlot+n), &x.keys[n].request, x.walk.partition, m, out)
+func (a *AntiEntropy) sendsLarge() bool {
+	return slices.ContainsFunc(a.requests, func(r *request) bool { return r.size > id.LargeBytes && r.Pending() })
 }
 
 // push sends this node's set, unless the key was removed meanwhile. The set need not be durable
@@ -97,14 +89,14 @@ func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 		a.endKey(now, n)
 		return
 	}
-	if set.Size() > id.LargeBytes && a.exchange.sendsLarge() {
+	if set.Size() > id.LargeBytes && a.sendsLarge() {
 		a.exchange.large = append(a.exchange.large, difference{key: it.key, push: true})
 		a.endKey(now, n)
 		return
 	}
 	a.pool.ChargeRemote(now.Mono, &a.slot, set.Size())
 	it.pushing = true
-	a.sendKey(now, n, &core.Apply{Key: it.key, Set: set}, out)
+	a.send(now, firstKeySlot+n, a.exchange.walk.partition, &core.Apply{Key: it.key, Set: set}, out)
 }
 
 // fetched merges the peer's set into this node's replica, and sends the result if the peer

@@ -126,7 +126,7 @@ type nextExchange struct {
 func (a *AntiEntropy) schedule() {
 	a.next, a.due = nextExchange{}, core.Never
 	for _, r := range a.required {
-		if r.due < a.due && a.available(r.node) {
+		if r.due < a.due && a.sender.IsReachable(r.node) {
 			a.next, a.due = nextExchange{peer: a.peerOf(r.node), required: r}, r.due
 		}
 	}
@@ -135,13 +135,13 @@ func (a *AntiEntropy) schedule() {
 	}
 	for _, d := range a.dirty {
 		for _, n := range d.owners {
-			if q := a.peerOf(n); q.dirtyDue < a.due && a.available(n) {
+			if q := a.peerOf(n); q.dirtyDue < a.due && a.sender.IsReachable(n) {
 				a.next, a.due = nextExchange{peer: q, dirty: true}, q.dirtyDue
 			}
 		}
 	}
 	for _, q := range a.peers {
-		if len(q.partitions) > 0 && q.due < a.due && a.available(q.node) {
+		if len(q.partitions) > 0 && q.due < a.due && a.sender.IsReachable(q.node) {
 			a.next, a.due = nextExchange{peer: q}, q.due
 		}
 	}
@@ -181,7 +181,10 @@ func (a *AntiEntropy) start(now core.Now) bool {
 			x.skipped = append(x.skipped, p)
 		}
 	}
-	a.exchange = x
+	a.exchange, a.requests = x, append(a.requests, &x.treeRequest)
+	for i := range x.keys {
+		a.requests = append(a.requests, &x.keys[i].request)
+	}
 	a.schedule()
 	if len(x.todo) > 0 {
 		a.totals.Exchanges++
@@ -197,7 +200,8 @@ func (a *AntiEntropy) end(now core.Now, pause time.Duration) {
 	if x == nil {
 		return
 	}
-	a.exchange, a.changed, a.paused = nil, true, false
+	a.exchange, a.requests = nil, nil
+	a.changed, a.paused = true, false
 	a.pool.Release(now.Mono, &a.slot)
 	if x.compares {
 		a.counters.Durations.Observe(now.Mono - x.began)

@@ -65,7 +65,7 @@ func (a *AntiEntropy) stepWalk(now core.Now, out *core.Out) bool {
 		return true
 	case len(w.nodes) > 0:
 		return a.searchLeaves(now, out)
-	case x.keysDone():
+	case !a.inFlight() && len(x.queue)+len(x.large) == 0: // all keys are exchanged
 		x.walk, x.differing = nil, x.differing[1:]
 		x.progressed(now)
 		return true
@@ -85,7 +85,7 @@ func (a *AntiEntropy) compareNodes(now core.Now, out *core.Out) {
 	for _, n := range m.Nodes {
 		m.Hashes = append(m.Hashes, core.TreeHash(tree.Node(w.level, int(n))))
 	}
-	a.send(now, treeSlot, &a.exchange.treeRequest, w.partition, m, out)
+	a.send(now, treeSlot, w.partition, m, out)
 }
 
 // listKeys reads the next keys of both nodes and compares them. It returns false if it must wait
@@ -99,7 +99,7 @@ func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	}
 	if w.remote.needsMore() {
 		a.pool.Charge(now.Mono, &a.slot, admission.MessageCost)
-		a.send(now, treeSlot, &a.exchange.treeRequest, w.partition, w.listRequest(), out)
+		a.send(now, treeSlot, w.partition, w.listRequest(), out)
 		return false
 	}
 	for !w.local.needsMore() && !w.remote.needsMore() {

@@ -109,8 +109,7 @@ func (m *Machine) begin(now core.Now, l *lead, out *core.Out) {
 		l.due = core.Never
 		return
 	}
-	m.serial++
-	l.serial = m.serial
+	l.serial = m.sender.NextSerial()
 	l.shards = make([][]shard, len(l.scope.members))
 	for i := range l.shards {
 		l.shards[i] = make([]shard, 1)
@@ -125,8 +124,7 @@ func (m *Machine) nextStep(now core.Now, l *lead, out *core.Out) {
 		return
 	}
 	l.step++
-	m.serial++
-	l.req = core.NewReqID(m.config.Shard, core.MachineBarrier, 0, uint32(m.serial))
+	l.req = m.sender.NewID(0)
 	l.poll, l.open = firstPoll, 0
 	for _, shards := range l.shards {
 		clear(shards)
@@ -141,8 +139,8 @@ func (m *Machine) askAll(now core.Now, l *lead, out *core.Out) {
 	q := l.request()
 	for i, n := range l.scope.members {
 		for index, s := range l.shards[i] {
-			if !s.done || index == 0 {
-				m.ask(now, l, n, index, q, out)
+			if wanted := !s.done || index == 0; wanted && !m.sender.Open(n) {
+				out.Sends = append(out.Sends, m.sender.Envelope(n, ring.Partition(index), l.req, now.Mono+lastPoll, q))
 			}
 		}
 	}
@@ -162,16 +160,6 @@ func (l *lead) request() *core.Barrier {
 		}
 	}
 	return &core.Barrier{Target: l.target, Serial: l.serial, Members: l.scope.digest, Skipped: l.scope.skipped, Progress: progress}
-}
-
-func (m *Machine) ask(now core.Now, l *lead, n id.Node, shard int, q *core.Barrier, out *core.Out) {
-	if p, isPeer := m.view.Peer(n); isPeer && p.Circuit.State != core.CircuitClosed {
-		return
-	}
-	out.Sends = append(out.Sends, core.Envelope{
-		From: m.config.Self, To: n, Cluster: m.view.Cluster, Start: m.config.Start, Req: l.req,
-		Partition: ring.Partition(shard), Stamp: m.view.Stamp(), Deadline: now.Mono + lastPoll, Msg: q,
-	})
 }
 
 // Deliver handles an answer. After a refusal the shard is asked again, because gossip makes the views equal.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -45,12 +46,12 @@ type Machine struct {
 	config   Config
 	local    Local
 	comparer Comparer
+	sender   peercall.Sender // also numbers barriers and jobs
 	view     *core.View
 	members  []member // with this node, sorted; empty in a cluster that is not divided
 
-	leads  []*lead // one for each other site, if this shard is a leader
-	parts  []*part // the latest one for each leader and target
-	serial uint64  // numbers barriers, steps and jobs
+	leads []*lead // one for each other site, if this shard is a leader
+	parts []*part // the latest one for each leader and target
 
 	links   []link      // only in the first shard
 	report  []core.Link // the latest result of Report
@@ -72,13 +73,15 @@ type link struct {
 
 // New returns a Machine without a view.
 func New(c Config, local Local, comparer Comparer) *Machine {
-	return &Machine{config: c, local: local, comparer: comparer, view: &core.View{Self: c.Self}}
+	sender := peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineBarrier, Shard: c.Shard, Start: c.Start}
+	return &Machine{config: c, sender: sender, local: local, comparer: comparer, view: &core.View{Self: c.Self}}
 }
 
 // SetView installs a new view, and ends the barriers that do not fit it.
 func (m *Machine) SetView(now core.Now, v *core.View) {
 	before, members := m.view, m.members
 	m.view = v
+	m.sender.SetView(v)
 	m.members = m.listMembers()
 	sameDrains := v.Drain == before.Drain &&
 		slices.EqualFunc(v.Sites, before.Sites, func(a, b core.Site) bool { return a.Decisions.Drain == b.Decisions.Drain })

@@ -63,8 +63,7 @@ func (m *Machine) partFor(now core.Now, e *core.Envelope, q *core.Barrier) *part
 		m.cancel(m.parts[i])
 		m.parts = slices.Delete(m.parts, i, i+1)
 	}
-	m.serial++
-	p := &part{scope: s, leader: leader, serial: q.Serial, job: m.serial, began: now.Mono}
+	p := &part{scope: s, leader: leader, serial: q.Serial, job: m.sender.NextSerial(), began: now.Mono}
 	m.parts = append(m.parts, p)
 	return p
 }

@@ -115,7 +115,7 @@ func (f *Forget) causeOfDelay(now core.Now, p *partition) id.Node {
 		return p.delay.blocker
 	}
 	for i := range f.view.Peers {
-		if n := f.view.Peers[i].ID; f.isDown(n) && f.view.IsHolder(n, p.number) {
+		if n := f.view.Peers[i].ID; f.sender.IsDown(n) && f.view.IsHolder(n, p.number) {
 			return n
 		}
 	}

@@ -23,8 +23,8 @@ const (
 
 // exchange is the latest request of a round.
 type exchange struct {
-	request     core.Message
-	id          core.ReqID
+	peercall.Request
+	message     core.Message
 	unconfirmed []bool // by index of the request's keys
 	batch       uint64 // must be durable before this node's own answer counts
 }
@@ -39,12 +39,6 @@ type participant struct {
 	serial  uint64 // of its track
 	empty   bool   // see track.empty
 	changed bool   // its collected filter has a key
-
-	pending  bool // it must still answer the latest request
-	inFlight bool // the request was sent, and has not failed
-	attempts int
-	call     peercall.Call
-	due      time.Duration // Mono, when it is asked again, or becomes a blocker
 }
 
 // isAskedIn reports whether a participant gets the requests of a phase.
@@ -56,67 +50,62 @@ func (a *participant) isAskedIn(p phase) bool {
 }
 
 // ask executes a request at this node, and sends it to the other participants.
-func (f *Forget) ask(now core.Now, r *round, request core.Message, out *core.Out) {
-	f.generation++
-	_, _, keys := fieldsOf(request)
-	answer, batch := f.answer(now, r.partition.number, request, out)
+func (f *Forget) ask(now core.Now, r *round, message core.Message, out *core.Out) {
+	_, _, keys := fieldsOf(message)
+	answer, batch := f.answer(now, r.partition.number, message, out)
 	r.exchange = exchange{
-		request: request, id: core.NewReqID(f.config.Shard, core.MachineForget, 0, f.generation),
-		unconfirmed: make([]bool, len(keys)), batch: batch,
+		Request: peercall.Request{ID: f.sender.NewID(0), Partition: r.partition.number},
+		message: message, unconfirmed: make([]bool, len(keys)), batch: batch,
 	}
-	if !f.accept(now, r, &r.participants[0], answer) || out.Failed != nil {
+	if !f.accept(now, r, f.config.Self, answer) || out.Failed != nil {
 		f.cancel(r)
 		return
 	}
-	for i := 1; i < len(r.participants); i++ {
-		if a := &r.participants[i]; a.isAskedIn(r.phase) {
-			a.pending, a.attempts = true, 0
-			f.send(now, r, a, out)
+	for _, a := range r.participants[1:] {
+		if a.isAskedIn(r.phase) {
+			r.Targets = append(r.Targets, peercall.Target{Node: a.node})
+			f.send(now, r, r.Target(a.node), out)
 		}
 	}
 }
 
 // send asks a participant. If its breaker is open, the attempt counts as failed.
-func (f *Forget) send(now core.Now, r *round, a *participant, out *core.Out) {
-	a.attempts++
-	if f.caller.Open(a.node) {
-		a.inFlight, a.due = false, now.Mono+retryPause
+func (f *Forget) send(now core.Now, r *round, t *peercall.Target, out *core.Out) {
+	t.Tries++
+	if f.sender.Open(t.Node) {
+		t.Due = now.Mono + retryPause
 		return
 	}
-	f.caller.Try(&a.call, a.node)
-	a.inFlight, a.due = true, now.Mono+answerTimeout
 	f.budget.chargeRemote(now.Mono, admission.MessageCost)
-	out.Sends = append(out.Sends, core.Envelope{
-		From: f.config.Self, To: a.node, Cluster: f.view.Cluster, Start: f.config.Start,
-		Req: r.exchange.id, Partition: r.partition.number, Stamp: f.view.Stamp(), Deadline: a.due, Msg: r.exchange.request,
-	})
+	f.sender.Send(&r.Request, t, now.Mono+answerTimeout, r.message, out)
 }
 
 // accept notes the answer of a participant. It returns false if the round cannot succeed any more.
-func (f *Forget) accept(now core.Now, r *round, a *participant, answer core.Message) (ok bool) {
+func (f *Forget) accept(now core.Now, r *round, from id.Node, answer core.Message) (ok bool) {
 	var except []uint32
 	switch m := answer.(type) {
 	case *core.Tracked:
-		ok = r.acceptTrack(a, m)
+		ok = r.acceptTrack(from, m)
 	case *core.Confirmed:
 		ok, except = r.phase == comparing, m.Except
 	case *core.Forgotten:
 		ok = r.phase == removing
 	}
 	for _, i := range except {
-		if int(i) < len(r.exchange.unconfirmed) {
-			r.exchange.unconfirmed[i] = true
+		if int(i) < len(r.unconfirmed) {
+			r.unconfirmed[i] = true
 		}
 	}
 	if !ok || len(except) > 0 && r.kind == core.RoundKeys {
-		r.partition.delay.blame(now, a.node)
+		r.partition.delay.blame(now, from)
 	}
 	return ok
 }
 
 // acceptTrack is accept for a track. The collected track must be the one that has begun before the comparison. A participant may
 // have lost that track, and begun another one for a late copy of the announcement (scenario reap-second-track).
-func (r *round) acceptTrack(a *participant, m *core.Tracked) bool {
+func (r *round) acceptTrack(from id.Node, m *core.Tracked) bool {
+	a := &r.participants[slices.IndexFunc(r.participants, func(a participant) bool { return a.node == from })]
 	if r.phase == announcing {
 		a.serial, a.empty = m.Serial, m.Empty
 		return m.Serial != 0
@@ -133,48 +122,33 @@ func (r *round) acceptTrack(a *participant, m *core.Tracked) bool {
 
 // dueOf returns when the next step of an active round is due.
 func (f *Forget) dueOf(r *round) time.Duration {
-	at := core.Never
-	for i := range r.participants {
-		if a := &r.participants[i]; a.pending {
-			at = min(at, a.due)
-		}
-	}
-	if at == core.Never && r.exchange.batch <= f.durable {
+	if !r.Pending() && r.batch <= f.durable {
 		return 0
 	}
-	return at
-}
-
-// stepRound does the step of an active round that is due.
-func (f *Forget) stepRound(now core.Now, r *round, out *core.Out) {
-	if slices.ContainsFunc(r.participants, func(a participant) bool { return a.pending }) {
-		f.retry(now, r, out)
-	} else {
-		f.advance(now, r, out)
-	}
+	return r.NextDue()
 }
 
 // retry asks the participants again that are due. If a participant has no attempts left, the round is postponed.
 func (f *Forget) retry(now core.Now, r *round, out *core.Out) {
-	for i := range r.participants {
-		a := &r.participants[i]
-		if !a.pending || a.due > now.Mono {
+	for i := range r.Targets {
+		t := &r.Targets[i]
+		if t.Acked || t.Due > now.Mono {
 			continue
 		}
-		if a.inFlight {
-			f.caller.Failed(&a.call, peercall.NoReply, out)
+		if t.Call.Pending() {
+			f.sender.Failed(&t.Call, peercall.NoReply, out)
 		}
 		attempts := maxAttempts
-		if a.node == r.partition.delay.blocker || f.isDown(a.node) {
+		if t.Node == r.partition.delay.blocker || f.sender.IsDown(t.Node) {
 			attempts = 1
 		}
 		switch {
-		case a.attempts < attempts:
-			f.send(now, r, a, out)
+		case t.Tries < attempts:
+			f.send(now, r, t, out)
 		case bug.On(bug.ReapWithoutSilent):
-			a.pending = false
+			t.Acked = true
 		default:
-			f.block(now, r.partition, a.node)
+			f.block(now, r.partition, t.Node)
 			f.postpone(now, r)
 			return
 		}
@@ -189,32 +163,24 @@ func (f *Forget) postpone(now core.Now, r *round) {
 		f.cancel(r)
 		return
 	}
-	for i := range r.participants {
-		a := &r.participants[i]
-		a.inFlight, a.attempts, a.call = false, 0, peercall.Call{}
+	for i := range r.Targets {
+		r.Targets[i].Tries, r.Targets[i].Call = 0, peercall.Call{}
 	}
 	f.suspend(r, due)
 }
 
-// isDown reports whether a member is dead, or its breaker is open.
-func (f *Forget) isDown(n id.Node) bool {
-	p, known := f.view.Peer(n)
-	return known && (p.Status == core.Dead || f.caller.Open(n))
-}
-
 // Deliver handles a member's answer.
 func (f *Forget) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	r, a := f.awaited(e.Req, e.From)
-	if a == nil {
+	r, t := f.active.Awaited(e.Req, e.From)
+	if t == nil {
 		return
 	}
 	if _, refused := e.Msg.(*core.Refused); refused {
-		f.caller.RefusedBy(&a.call, e, out)
-		a.inFlight, a.due = false, now.Mono+retryPause
+		f.sender.RefusedBy(&t.Call, e, out)
+		t.Due = now.Mono + retryPause
 	} else {
-		f.caller.Answered(now.Mono, &a.call, 0, out)
-		a.pending = false
-		if !f.accept(now, r, a, e.Msg) {
+		f.sender.Acknowledge(now, t, out)
+		if !f.accept(now, r, e.From, e.Msg) {
 			f.cancel(r)
 		}
 	}
@@ -226,25 +192,12 @@ func (f *Forget) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	if e.Reply {
 		return
 	}
-	_, a := f.awaited(e.Req, e.To)
-	if a == nil {
+	_, t := f.active.Awaited(e.Req, e.To)
+	if t == nil {
 		out.Reports = append(out.Reports, core.PeerReport{Peer: e.To, Failed: 1})
 		return
 	}
-	f.caller.Failed(&a.call, peercall.NotSent, out)
-	a.inFlight, a.due = false, now.Mono+retryPause
+	f.sender.Failed(&t.Call, peercall.NotSent, out)
+	t.Due = now.Mono + retryPause
 	f.schedule(now)
-}
-
-// awaited returns the participant whose answer to a request is missing, or nil.
-func (f *Forget) awaited(req core.ReqID, n id.Node) (*round, *participant) {
-	for _, r := range f.active {
-		if r.exchange.id != req {
-			continue
-		}
-		if i := slices.IndexFunc(r.participants, func(a participant) bool { return a.node == n && a.pending }); i >= 0 {
-			return r, &r.participants[i]
-		}
-	}
-	return nil, nil
 }

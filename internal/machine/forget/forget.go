@@ -12,7 +12,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -69,7 +68,7 @@ type Forget struct {
 	tracker *Tracker
 	budget  budget
 	rng     *rand.Rand
-	caller  *peercall.Caller
+	sender  peercall.Sender
 
 	view    *core.View
 	layout  *ring.Layout                // the live one; nil while removal is paused
@@ -82,13 +81,12 @@ type Forget struct {
 	partitions []*partition // sorted by their next search
 	search     *search      // of the first partition; nil: it has not begun
 
-	active     []*round             // that exchange messages, oldest first
-	suspended  []*round             // sorted by dueAt
-	keys       [core.RoundKinds]int // in these rounds
-	roundKeys  int                  // maxRoundKeys; tests set it lower
-	numbers    uint64               // how often newNumber was called
-	generation uint32               // of the latest request
-	durable    uint64               // the latest durable batch
+	active    peercall.Table[*round] // that exchange messages, oldest first
+	suspended []*round               // sorted by dueAt
+	keys      [core.RoundKinds]int   // in these rounds
+	roundKeys int                    // maxRoundKeys; tests set it lower
+	numbers   uint64                 // how often newNumber was called
+	durable   uint64                 // the latest durable batch
 
 	ended    int64 // see endedBy
 	progress core.Forgetting
@@ -101,7 +99,7 @@ func New(c Config, local Local, t *Tracker, pool *admission.SlotPool) *Forget {
 		config: c, local: local, tracker: t, roundKeys: maxRoundKeys,
 		budget:  budget{pool: pool, credit: &t.roundCredit},
 		rng:     core.Stream(c.Seed, "forget/"+strconv.Itoa(c.Shard)),
-		caller:  peercall.New(backoff.Policy{}, nil), // no retries, because retry does them
+		sender:  peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineForget, Shard: c.Shard, Start: c.Start},
 		view:    &core.View{Self: c.Self},
 		holders: make(map[ring.Partition]*holders),
 		next:    core.Never,
@@ -115,7 +113,7 @@ func (f *Forget) Progress() core.Forgetting { return f.progress }
 // it takes part.
 func (f *Forget) SetView(now core.Now, v *core.View) {
 	f.view = v
-	f.caller.SetView(v)
+	f.sender.SetView(v)
 	if v.ReadLayout() == nil && f.starts == nil {
 		return
 	}
@@ -193,9 +191,12 @@ func (f *Forget) Tick(now core.Now, out *core.Out) {
 		f.active = append(f.active, f.suspended[0])
 		f.suspended = slices.Delete(f.suspended, 0, 1)
 	}
-	if i := slices.IndexFunc(f.active, func(r *round) bool { return f.dueOf(r) <= now.Mono }); i >= 0 {
-		f.stepRound(now, f.active[i], out)
-	} else if f.searchDue() <= now.Mono {
+	switch i := slices.IndexFunc(f.active, func(r *round) bool { return f.dueOf(r) <= now.Mono }); {
+	case i >= 0 && f.active[i].Pending():
+		f.retry(now, f.active[i], out)
+	case i >= 0:
+		f.advance(now, f.active[i], out)
+	case f.searchDue() <= now.Mono:
 		f.stepSearch(now, out)
 	}
 	f.schedule(now)

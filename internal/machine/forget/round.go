@@ -57,7 +57,7 @@ type round struct {
 	cursor    cursor
 	changed   filter // of all participants
 
-	exchange exchange
+	exchange
 	dueAt    time.Duration // Mono, when the round goes on, while it is not active
 	deadline time.Duration // Mono, of the comparison, and later of retries
 }
@@ -133,9 +133,9 @@ func (r *round) beginScan(next phase) { r.phase, r.cursor = next, cursor{spans: 
 
 // compare notes which keys of the latest batch are confirmed, and sends the next batch.
 func (f *Forget) compare(now core.Now, r *round, out *core.Out) {
-	_, _, sent := fieldsOf(r.exchange.request)
+	_, _, sent := fieldsOf(r.message)
 	for i, k := range sent {
-		if !r.exchange.unconfirmed[i] {
+		if !r.unconfirmed[i] {
 			r.confirmed = append(r.confirmed, f.hashOf(k.Key))
 		}
 	}
@@ -212,7 +212,8 @@ func (f *Forget) isBeingRemoved(p *partition, key core.Key) bool {
 
 // suspend lets an active round wait until a time.
 func (f *Forget) suspend(r *round, until time.Duration) {
-	f.active, r.dueAt = without(f.active, r), until
+	f.active.Remove(r)
+	r.dueAt = until
 	at := sort.Search(len(f.suspended), func(i int) bool { return f.suspended[i].dueAt > until })
 	f.suspended = slices.Insert(f.suspended, at, r)
 }
@@ -225,13 +226,10 @@ func (f *Forget) cancel(r *round) {
 
 // end frees what a round uses, which must not be suspended. Its tracks expire by themselves.
 func (f *Forget) end(r *round) {
-	f.active, r.partition.rounds = without(f.active, r), without(r.partition.rounds, r)
+	f.active.Remove(r)
+	r.partition.rounds.Remove(r)
 	f.keys[r.kind] -= len(r.keys)
 	if r.phase >= waiting {
 		f.progress.Waiting -= len(r.keys)
 	}
-}
-
-func without(rounds []*round, r *round) []*round {
-	return slices.DeleteFunc(rounds, func(other *round) bool { return other == r })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -34,7 +35,7 @@ type partition struct {
 	number   ring.Partition
 	leads    bool          // this node runs its rounds
 	due      time.Duration // Mono, of the next search
-	rounds   []*round
+	rounds   peercall.Table[*round]
 	released map[uint64]bool // see releaseOf; nil: not read yet
 	delay    delay
 }
@@ -153,7 +154,7 @@ func (f *Forget) beginRound(now core.Now, s *search, out *core.Out) (blocked boo
 	if !r.hasWork() {
 		return false
 	}
-	if i := slices.IndexFunc(r.participants, func(a participant) bool { return f.isDown(a.node) }); i >= 0 && !bug.On(bug.ReapWithoutSilent) {
+	if i := slices.IndexFunc(r.participants, func(a participant) bool { return f.sender.IsDown(a.node) }); i >= 0 && !bug.On(bug.ReapWithoutSilent) {
 		f.block(now, p, r.participants[i].node)
 		return true
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -44,10 +45,10 @@ type Machine struct {
 	pool   *admission.SlotPool
 	rng    *rand.Rand
 
-	tasks     map[core.ReqID]task
-	timers    timers
-	questions uint64 // so far
-	contacts  map[id.Node]*contact
+	tasks    map[core.ReqID]task
+	timers   timers
+	sender   peercall.Sender
+	contacts map[id.Node]*contact
 
 	// The requests of this node's clients.
 	limiter *admission.RequestLimiter[*request]
@@ -89,7 +90,8 @@ type Machine struct {
 func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Machine {
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
-		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
+		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
+		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
 		promises: map[ring.Partition]core.Ballot{},
 		records:  newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
@@ -105,6 +107,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	before := m.view
 	m.view = v
+	m.sender.SetView(v)
 	if v.Cluster != before.Cluster {
 		m.needs = 0
 	}
@@ -341,10 +344,9 @@ func (m *Machine) clockCode(now core.Now) core.Code {
 }
 
 func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
-	out.Sends = append(out.Sends, core.Envelope{
-		From: m.config.Self, To: to, Cluster: m.view.Cluster, Req: req, Start: m.config.Start, Partition: p, Stamp: m.view.Stamp(),
-		Deadline: deadline, Voted: m.numberFor(to, false), Msg: message,
-	})
+	e := m.sender.Envelope(to, p, req, deadline, message)
+	e.Voted = m.numberFor(to, false)
+	out.Sends = append(out.Sends, e)
 }
 
 // reply answers e when a batch is durable, or at once if that is 0.

@@ -27,8 +27,7 @@ func (t *ticket) current() *ticket { return t }
 // start gives a task a new ticket, so that answers to its earlier questions do not reach it.
 func (m *Machine) start(t *ticket, of task) {
 	m.end(t)
-	m.questions++
-	t.id = core.NewReqID(m.config.Shard, core.MachineGuarded, uint32(m.questions%core.MaxSlots), uint32(m.questions/core.MaxSlots))
+	t.id = m.sender.NewWideID()
 	invariant.Check(m.tasks[t.id] == nil, "no two tasks share a ticket")
 	m.tasks[t.id] = of
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -19,7 +20,7 @@ const minListed = 8 << 10
 
 // listing asks the owners which keys of a window they have.
 type listing struct {
-	transfer
+	peercall.Request
 	ask  *core.BucketAsk
 	keys int // in the window at its beginning
 }
@@ -60,19 +61,19 @@ func (q *pusher) askForLists(now core.Now, l *listing, out *core.Out) {
 	invariant.Check(l.keys > 0 && len(l.ask.Leaves) <= core.MaxBucketLeaves, "a list covers some keys, and no more leaves than an owner accepts")
 	for _, p := range q.keys.open {
 		p.hash = q.local.Hash(p.key, p.set)
-		for i := range p.targets {
-			p.targets[i].due = core.Never
+		for i := range p.Targets {
+			p.Targets[i].Due = core.Never
 		}
 	}
 	q.lists.add(l, q.newID())
-	for i := range l.targets {
-		q.askForList(now, l, &l.targets[i], out)
+	for i := range l.Targets {
+		q.askForList(now, l, &l.Targets[i], out)
 	}
 }
 
 // askForList asks one owner.
-func (q *pusher) askForList(now core.Now, l *listing, t *target, out *core.Out) {
-	if !q.callOwner(now, &l.transfer, t, l.ask, out) {
+func (q *pusher) askForList(now core.Now, l *listing, t *peercall.Target, out *core.Out) {
+	if !q.callOwner(now, &l.Request, t, l.ask, out) {
 		return
 	}
 	cost := admission.MessageCost + admission.ItemCost*l.keys
@@ -85,19 +86,19 @@ func (q *pusher) askForList(now core.Now, l *listing, t *target, out *core.Out) 
 
 // listAnswered processes the list of an owner, and sends it what it lacks. An owner that refuses
 // to list its keys gets all of them.
-func (q *pusher) listAnswered(now core.Now, t *target, e *core.Envelope, out *core.Out) {
+func (q *pusher) listAnswered(now core.Now, t *peercall.Target, e *core.Envelope, out *core.Out) {
 	switch m := e.Msg.(type) {
 	case *core.BucketReply:
-		q.acknowledge(now, t, out)
+		q.Acknowledge(now, t, out)
 		q.due = max(q.due, now.Mono+min(m.Pause, admission.MaxPause))
 		for _, p := range q.keys.open {
 			if slices.ContainsFunc(m.Keys, func(k core.KeyHash) bool { return k.Hash == p.hash && k.Key.Equal(p.key) }) {
-				p.target(e.From).acked = true
+				p.Target(e.From).Acked = true
 			}
 		}
 	case *core.Refused:
-		q.caller.RefusedBy(&t.call, e, out)
-		t.acked = true
+		q.caller.RefusedBy(&t.Call, e, out)
+		t.Acked = true
 	default:
 		return
 	}

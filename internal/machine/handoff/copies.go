@@ -46,7 +46,7 @@ func (r *router) countCopies(p ring.Partition, hasMissed, accepts func(id.Node) 
 // accepts reports whether a node will probably store its hints soon: it can be reached, and has not
 // failed to do so twice in a row.
 func (r *router) accepts(n id.Node) bool {
-	return r.isReachable(n) && r.pauses[n].tries < 2
+	return r.caller.IsReachable(n) && r.pauses[n].tries < 2
 }
 
 // moreKeepers returns the fallbacks that get a key as a hint for an owner, because too few nodes have

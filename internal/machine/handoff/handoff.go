@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -124,15 +123,15 @@ type Handoff struct {
 
 // New returns a Handoff without a view. It takes its background slots from the pool.
 func New(c Config, local Local, pool *admission.SlotPool) *Handoff {
-	// The caller repeats no call: each job decides when it tries again.
-	s := &shard{config: c, local: local, pool: pool, caller: peercall.New(backoff.Policy{}, nil), view: &core.View{Self: c.Self}}
+	s := &shard{config: c, local: local, pool: pool, caller: peercall.WithoutRetries(), view: &core.View{Self: c.Self}}
+	calls := peercall.Sender{Caller: s.caller, Machine: core.MachineHandoff, Shard: c.Shard, Start: c.Start}
 	route := &router{shard: s, pauses: make(map[id.Node]pause)}
 	h := &Handoff{shard: s}
-	h.puller = &puller{sender: sender{shard: s, job: pullJob}, toStore: &h.toStore, rng: core.Stream(c.Seed, "handoff/"+strconv.Itoa(c.Shard))}
-	h.large = &largeQueue{sender: sender{shard: s, job: largeJob}, route: route}
-	h.pusher = &pusher{sender: sender{shard: s, job: pushJob}, large: h.large}
+	h.puller = &puller{sender: sender{s, calls, pullJob}, toStore: &h.toStore, rng: core.Stream(c.Seed, "handoff/"+strconv.Itoa(c.Shard))}
+	h.large = &largeQueue{sender: sender{s, calls, largeJob}, route: route}
+	h.pusher = &pusher{sender: sender{s, calls, pushJob}, large: h.large}
 	h.sweeper = &sweeper{
-		sender: sender{shard: s, job: hintJob}, route: route, large: h.large, pusher: h.pusher,
+		sender: sender{s, calls, hintJob}, route: route, large: h.large, pusher: h.pusher,
 		hints: inflight[*delivery]{failsOnce: true},
 	}
 	h.jobs = [...]job{pullJob: h.puller, pushJob: h.pusher, hintJob: h.sweeper, largeJob: h.large}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -43,7 +44,7 @@ type Hints interface {
 // delivery is the hint of one key for one owner. Its targets are that owner, the nodes that have replaced it,
 // or nodes that keep the hint for it.
 type delivery struct {
-	transfer
+	peercall.Request
 	key      core.Key
 	owner    id.Node
 	set      version.Siblings
@@ -61,17 +62,17 @@ func (s *sweeper) deliver(now core.Now, item *core.HintItem, out *core.Out) {
 	}
 	known := s.route.countCopies(s.partition, item.HasMissed, s.route.accepts)
 	for _, o := range item.Owners {
-		hint := &delivery{transfer: transfer{partition: s.partition}, key: item.Key, owner: o.Node, set: item.Set}
+		hint := &delivery{Request: peercall.Request{Partition: s.partition}, key: item.Key, owner: o.Node, set: item.Set}
 		if !item.Set.IsEmpty() && !s.route.address(now, hint, o, &known) {
 			continue
 		}
 		switch large := (largeHints{s, o.Node}); {
-		case len(hint.targets) == 0: // nothing is left to deliver, or only this node must have it
+		case len(hint.Targets) == 0: // nothing is left to deliver, or only this node must have it
 			s.completeHint(now, hint, out)
 		case item.Set.Size() <= id.LargeBytes:
 			s.hints.add(hint, s.newID())
 		case s.large.hasRoom(large):
-			s.large.add(&largeKey{transfer: hint.transfer, origin: large, key: hint.key, passedOn: hint.passedOn})
+			s.large.add(&largeKey{Request: hint.Request, origin: large, key: hint.key, passedOn: hint.passedOn})
 		default:
 			s.skippedLarge = true
 		}
@@ -87,11 +88,11 @@ func (s *sweeper) hasExpired(now core.Now, item *core.HintItem) bool {
 }
 
 // sendHint sends a hint to one of its targets.
-func (s *sweeper) sendHint(now core.Now, hint *delivery, t *target, out *core.Out) {
+func (s *sweeper) sendHint(now core.Now, hint *delivery, t *peercall.Target, out *core.Out) {
 	invariant.Check(!hint.set.IsEmpty() && hint.set.Size() <= id.LargeBytes, "a window has no empty and no large hint")
-	invariant.Check(!hint.passedOn || t.node != hint.owner, "a hint is not passed on to its own owner")
+	invariant.Check(!hint.passedOn || t.Node != hint.owner, "a hint is not passed on to its own owner")
 	s.pool.ChargeRemote(now.Mono, &s.slot, admission.MessageCost+hint.set.Size())
-	s.send(&hint.transfer, t, now.Mono+s.large.smallTimeout(t.node), s.route.request(hint.key, hint.set, hint.owner, hint.passedOn), out)
+	s.Send(&hint.Request, t, now.Mono+s.large.smallTimeout(t.Node), s.route.request(hint.key, hint.set, hint.owner, hint.passedOn), out)
 	if bug.On(bug.HintWithoutAck) {
 		s.local.RemoveHint(hint.key, hint.owner, hint.set, out)
 	}
@@ -105,19 +106,19 @@ func (s *sweeper) answered(now core.Now, e *core.Envelope, out *core.Out) {
 		hints = &s.hints
 		s.slot.SetRemoteRate(core.RateOf(e.Msg))
 	}
-	hint, t := hints.awaited(e.Req, e.From)
+	hint, t := hints.open.Awaited(e.Req, e.From)
 	_, refused := e.Msg.(*core.Refused)
 	switch {
 	case t == nil:
 	case refused && inWindow:
-		s.caller.RefusedBy(&t.call, e, out)
+		s.caller.RefusedBy(&t.Call, e, out)
 		s.route.pause(now, e.From)
 		s.postpone(now, hint)
 	case isStoredBy(e.Msg, hint.passedOn):
-		s.acknowledge(now, t, out)
+		s.Acknowledge(now, t, out)
 		s.route.resume(e.From)
-		if hint.allAcked() {
-			hints.remove(hint)
+		if !hint.Pending() {
+			hints.open.Remove(hint)
 			s.completeHint(now, hint, out)
 		}
 	}
@@ -147,9 +148,9 @@ func (s *sweeper) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // timeOut postpones the hints that were not acknowledged in time. They replace the late hints of an earlier window.
 func (s *sweeper) timeOut(now core.Now, out *core.Out) {
-	s.hints.timeOut(now, s.caller, out, func(_ *delivery, t *target) { s.route.pause(now, t.node) })
-	s.late.open = slices.DeleteFunc(s.late.open, func(hint *delivery) bool { return !s.hints.inWindow(hint.req) })
-	for hint := range s.hints.dueBy(now.Mono) {
+	s.hints.timeOut(now, s.caller, out, func(_ *delivery, t *peercall.Target) { s.route.pause(now, t.Node) })
+	s.late.open = slices.DeleteFunc(s.late.open, func(hint *delivery) bool { return !s.hints.inWindow(hint.ID) })
+	for hint := range s.hints.open.DueBy(now.Mono) {
 		s.postpone(now, hint)
 		s.late.open = append(s.late.open, hint)
 	}
@@ -163,27 +164,27 @@ func (s *sweeper) cancelLost(now core.Now, before *core.View, out *core.Out) {
 		p, _ := s.view.Peer(n)
 		return p.Status == core.Dead || s.hasRestarted(before, n)
 	}
-	for hint, t := range s.hints.unacked() {
-		if isLost(t.node) {
+	for hint, t := range s.hints.open.Unacked() {
+		if isLost(t.Node) {
 			s.postpone(now, hint)
 		}
 	}
-	s.late.open = slices.DeleteFunc(s.late.open, func(hint *delivery) bool { return hint.awaits(isLost) })
+	s.late.open = slices.DeleteFunc(s.late.open, func(hint *delivery) bool { return hint.Awaits(isLost) })
 	s.continueSweep(now, out)
 }
 
 // postpone leaves a hint of the window to the next sweep.
 func (s *sweeper) postpone(now core.Now, hint *delivery) {
 	invariant.Check(slices.Contains(s.hints.open, hint), "only a hint of the window is postponed")
-	s.hints.remove(hint)
+	s.hints.open.Remove(hint)
 	s.route.retryBy(now.Mono + retryPause)
 }
 
 // completeHint ends the delivery of a hint that all targets have acknowledged as durable. If this
 // node is a new owner, its own replica is written in the same batch.
 func (s *sweeper) completeHint(now core.Now, hint *delivery, out *core.Out) {
-	invariant.Require(hint.allAcked(), "a hint is removed only when all its receivers have acknowledged it")
-	invariant.Require(len(hint.targets) > 0 || hint.toSelf || hint.set.IsEmpty(), "a hint with data is removed only when a node has taken it")
+	invariant.Require(!hint.Pending(), "a hint is removed only when all its receivers have acknowledged it")
+	invariant.Require(len(hint.Targets) > 0 || hint.toSelf || hint.set.IsEmpty(), "a hint with data is removed only when a node has taken it")
 	if hint.toSelf && !hint.set.IsEmpty() {
 		_, why := s.local.Apply(hint.key, hint.set, out)
 		if why == core.RefusedStorageFull {
@@ -192,10 +193,10 @@ func (s *sweeper) completeHint(now core.Now, hint *delivery, out *core.Out) {
 		if why != 0 {
 			return
 		}
-		s.pusher.stored(hint.partition) // the layouts may have changed since it was sent
+		s.pusher.stored(hint.Partition) // the layouts may have changed since it was sent
 	}
 	done := s.local.RemoveHint
-	hasSuccessors := s.isLeaving() && len(hint.targets) >= s.route.successorCount() // the view may have changed since it was sent
+	hasSuccessors := s.isLeaving() && len(hint.Targets) >= s.route.successorCount() // the view may have changed since it was sent
 	if hint.passedOn && !hasSuccessors {
 		done = s.local.PassedOn
 	}

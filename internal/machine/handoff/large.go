@@ -38,7 +38,7 @@ type largeQueue struct {
 
 // largeKey is a key in the queue. Its set is read for each try, and gets a new request ID if it has changed.
 type largeKey struct {
-	transfer
+	peercall.Request
 	origin   origin
 	key      core.Key
 	passedOn bool          // see delivery
@@ -66,7 +66,7 @@ func (q *largeQueue) count(o origin) int {
 
 // countIn is count for one partition.
 func (q *largeQueue) countIn(o origin, p ring.Partition) int {
-	return countFunc(q.keys.open, func(k *largeKey) bool { return k.partition == p && k.origin == o })
+	return countFunc(q.keys.open, func(k *largeKey) bool { return k.Partition == p && k.origin == o })
 }
 
 // hasRoom reports whether the limits allow another key of an origin.
@@ -77,8 +77,8 @@ func (q *largeQueue) hasRoom(o origin) bool {
 // smallTimeout returns how long a node has for its answer to a small set, which may wait behind a large one.
 func (q *largeQueue) smallTimeout(n id.Node) time.Duration {
 	bytes := 0
-	for k, t := range q.keys.unacked() {
-		if t.node == n && t.call.Pending() {
+	for k, t := range q.keys.open.Unacked() {
+		if t.Node == n && t.Call.Pending() {
 			bytes += k.size
 		}
 	}
@@ -87,9 +87,9 @@ func (q *largeQueue) smallTimeout(n id.Node) time.Duration {
 
 // busyNodes returns the nodes to which a large set is being sent.
 func (q *largeQueue) busyNodes() (busy []id.Node) {
-	for _, t := range q.keys.unacked() {
-		if t.call.Pending() {
-			busy = append(busy, t.node)
+	for _, t := range q.keys.open.Unacked() {
+		if t.Call.Pending() {
+			busy = append(busy, t.Node)
 		}
 	}
 	return busy
@@ -101,10 +101,10 @@ func (q *largeQueue) review(now core.Now, before *core.View) {
 	for _, k := range slices.Clone(q.keys.open) {
 		k.origin.review(now, k, q.hasNewLayouts(before))
 	}
-	for _, t := range q.keys.unacked() {
-		if q.hasRestarted(before, t.node) {
-			q.caller.Refused(&t.call) // a restart is no failed call
-			t.tries, t.due = 0, now.Mono
+	for _, t := range q.keys.open.Unacked() {
+		if q.hasRestarted(before, t.Node) {
+			q.caller.Refused(&t.Call) // a restart is no failed call
+			t.Tries, t.Due = 0, now.Mono
 		}
 	}
 }
@@ -114,18 +114,18 @@ func (q *largeQueue) next() time.Duration {
 		return 0
 	}
 	at, busy := core.Never, q.busyNodes()
-	for k, t := range q.keys.unacked() {
-		if t.call.Pending() {
-			at = min(at, t.due)
-		} else if k.isReady(t.node, busy) {
-			at = min(at, max(t.due, q.pool.RetryAt(&q.slot)))
+	for k, t := range q.keys.open.Unacked() {
+		if t.Call.Pending() {
+			at = min(at, t.Due)
+		} else if k.isReady(t.Node, busy) {
+			at = min(at, max(t.Due, q.pool.RetryAt(&q.slot)))
 		}
 	}
 	return at
 }
 
 // isComplete reports whether enough targets have stored the set that was sent last.
-func (k *largeKey) isComplete() bool { return k.size > 0 && k.origin.isStored(&k.transfer) }
+func (k *largeKey) isComplete() bool { return k.size > 0 && k.origin.isStored(&k.Request) }
 
 // isReady reports whether tick can send a key to a node, or must give the key up because of that node.
 func (k *largeKey) isReady(n id.Node, busy []id.Node) bool {
@@ -137,9 +137,9 @@ func (k *largeKey) isReady(n id.Node, busy []id.Node) bool {
 
 // backOff pauses a target for as long as its timeout, because the set may still arrive. Meanwhile other
 // sets are sent. The next try has a longer timeout.
-func (k *largeKey) backOff(now core.Now, t *target) {
-	t.due = now.Mono + peercall.Wait(k.size, t.tries)
-	t.tries++
+func (k *largeKey) backOff(now core.Now, t *peercall.Target) {
+	t.Due = now.Mono + peercall.Wait(k.size, t.Tries)
+	t.Tries++
 }
 
 // tick completes one key, or sends one set.
@@ -148,12 +148,12 @@ func (q *largeQueue) tick(now core.Now, out *core.Out) {
 		q.complete(now, q.keys.open[i], out)
 		return
 	}
-	q.keys.timeOut(now, q.caller, out, func(k *largeKey, t *target) { k.backOff(now, t) })
+	q.keys.timeOut(now, q.caller, out, func(k *largeKey, t *peercall.Target) { k.backOff(now, t) })
 	busy := q.busyNodes()
-	for k, t := range q.keys.dueBy(now.Mono) {
+	for k, t := range q.keys.open.DueBy(now.Mono) {
 		switch {
-		case !k.isReady(t.node, busy):
-		case !k.origin.canCall(t.node):
+		case !k.isReady(t.Node, busy):
+		case !k.origin.canCall(t.Node):
 			q.giveUp(now, k)
 		default:
 			if q.pool.MayStep(now.Mono, &q.slot) {
@@ -167,10 +167,10 @@ func (q *largeQueue) tick(now core.Now, out *core.Out) {
 }
 
 // sendSet sends the current set of a key to one target.
-func (q *largeQueue) sendSet(now core.Now, k *largeKey, t *target, out *core.Out) {
+func (q *largeQueue) sendSet(now core.Now, k *largeKey, t *peercall.Target, out *core.Out) {
 	if invariant.Checking() {
 		busy := q.busyNodes()
-		invariant.Check(!slices.Contains(busy, t.node), "a node gets one large set at a time")
+		invariant.Check(!slices.Contains(busy, t.Node), "a node gets one large set at a time")
 		invariant.Check(len(busy) < maxLargeSends, "at most maxLargeSends large sets are sent at once")
 	}
 	set, ok := k.origin.read(now, k, out)
@@ -178,31 +178,31 @@ func (q *largeQueue) sendSet(now core.Now, k *largeKey, t *target, out *core.Out
 		return
 	}
 	if k.size == 0 || !set.Clock.Equal(k.clock) {
-		k.req, k.clock, k.size = q.newID(), set.Clock, max(1, set.Size())
-		for i := range k.targets {
-			k.targets[i].acked = false
+		k.ID, k.clock, k.size = q.newID(), set.Clock, max(1, set.Size())
+		for i := range k.Targets {
+			k.Targets[i].Acked = false
 		}
 	}
 	q.pool.ChargeRemote(now.Mono, &q.slot, admission.MessageCost+k.size)
-	q.send(&k.transfer, t, now.Mono+peercall.Wait(k.size, t.tries), k.origin.request(k, set), out)
+	q.Send(&k.Request, t, now.Mono+peercall.Wait(k.size, t.Tries), k.origin.request(k, set), out)
 }
 
 // answered counts an acknowledgement however late it arrives, if the set is still the same.
 func (q *largeQueue) answered(now core.Now, e *core.Envelope, out *core.Out) {
 	q.slot.SetRemoteRate(core.RateOf(e.Msg))
-	k, t := q.keys.awaited(e.Req, e.From)
+	k, t := q.keys.open.Awaited(e.Req, e.From)
 	_, refused := e.Msg.(*core.Refused)
 	switch {
 	case t == nil:
 	case refused && k.passedOn:
-		q.caller.RefusedBy(&t.call, e, out)
+		q.caller.RefusedBy(&t.Call, e, out)
 		q.route.pause(now, e.From)
 		q.giveUp(now, k)
 	case refused:
-		q.caller.RefusedBy(&t.call, e, out)
+		q.caller.RefusedBy(&t.Call, e, out)
 		k.backOff(now, t)
 	case isStoredBy(e.Msg, k.passedOn):
-		q.acknowledge(now, t, out)
+		q.Acknowledge(now, t, out)
 		q.route.resume(e.From)
 		if k.isComplete() {
 			q.complete(now, k, out)
@@ -212,10 +212,10 @@ func (q *largeQueue) answered(now core.Now, e *core.Envelope, out *core.Out) {
 
 // sendFailed is called if the queue to the peer was full, or the set did not leave it in time.
 func (q *largeQueue) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, t := q.keys.awaited(e.Req, e.To); t != nil && t.call.Pending() {
-		q.caller.Failed(&t.call, peercall.NotSent, out)
-		t.tries++
-		t.due = now.Mono + growingPause(t.tries)
+	if _, t := q.keys.open.Awaited(e.Req, e.To); t != nil && t.Call.Pending() {
+		q.caller.Failed(&t.Call, peercall.NotSent, out)
+		t.Tries++
+		t.Due = now.Mono + growingPause(t.Tries)
 	}
 }
 
@@ -235,7 +235,7 @@ func (q *largeQueue) complete(now core.Now, k *largeKey, out *core.Out) {
 
 // drop removes a key from the queue, and tells its origin.
 func (q *largeQueue) drop(now core.Now, k *largeKey) {
-	q.keys.remove(k)
+	q.keys.open.Remove(k)
 	k.origin.dropped(now, k)
 }
 

@@ -3,6 +3,7 @@ package handoff
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -16,8 +17,8 @@ type origin interface {
 	request(k *largeKey, set version.Siblings) core.Message
 	// canCall reports whether the status and the breaker of a node allow a call.
 	canCall(n id.Node) bool
-	// isStored reports whether enough targets have acknowledged a transfer.
-	isStored(x *transfer) bool
+	// isStored reports whether enough targets have acknowledged a request.
+	isStored(x *peercall.Request) bool
 	// complete is called with the set that they have stored, if the key still has it.
 	complete(now core.Now, k *largeKey, set version.Siblings, out *core.Out)
 	// review removes a key from the queue if it needs other targets in a new view.
@@ -30,7 +31,7 @@ type origin interface {
 
 // hasTargets reports whether a key is sent to exactly these nodes.
 func (k *largeKey) hasTargets(nodes []id.Node) bool {
-	return len(nodes) == len(k.targets) && !slices.ContainsFunc(nodes, func(n id.Node) bool { return k.target(n) == nil })
+	return len(nodes) == len(k.Targets) && !slices.ContainsFunc(nodes, func(n id.Node) bool { return k.Target(n) == nil })
 }
 
 // largePushes is the origin of large unowned keys.
@@ -41,8 +42,8 @@ func (o largePushes) read(now core.Now, k *largeKey, out *core.Out) (version.Sib
 	if set.IsEmpty() {
 		o.large.drop(now, k)
 	} else if batch != 0 { // a key is pushed only when it is durable here
-		for i := range k.targets {
-			k.targets[i].due = max(k.targets[i].due, now.Mono+retryPause)
+		for i := range k.Targets {
+			k.Targets[i].Due = max(k.Targets[i].Due, now.Mono+retryPause)
 		}
 	}
 	return set, !set.IsEmpty() && batch == 0
@@ -53,25 +54,25 @@ func (o largePushes) request(k *largeKey, set version.Siblings) core.Message {
 	return &core.Apply{Key: k.key, Set: set}
 }
 
-func (o largePushes) canCall(n id.Node) bool { return !o.isDown(n) }
+func (o largePushes) canCall(n id.Node) bool { return !o.caller.IsDown(n) }
 
 func (o largePushes) complete(_ core.Now, k *largeKey, set version.Siblings, out *core.Out) {
-	o.removeKey(&k.transfer, k.key, set, out)
+	o.removeKey(&k.Request, k.key, set, out)
 }
 
 func (o largePushes) review(_ core.Now, k *largeKey, newLayouts bool) {
-	if newLayouts && (o.Owns(k.partition) || !k.hasTargets(o.liveOwners(k.partition))) {
-		o.large.keys.remove(k)
+	if newLayouts && (o.Owns(k.Partition) || !k.hasTargets(o.liveOwners(k.Partition))) {
+		o.large.keys.open.Remove(k)
 	}
 }
 
 func (o largePushes) dropped(now core.Now, k *largeKey) {
-	if slices.Index(o.partitions, k.partition) == 0 {
+	if slices.Index(o.partitions, k.Partition) == 0 {
 		o.due = now.Mono // fillWindow may wait for this key
 	}
 }
 
-func (o largePushes) rescan(_ core.Now, k *largeKey) { o.stored(k.partition) }
+func (o largePushes) rescan(_ core.Now, k *largeKey) { o.stored(k.Partition) }
 
 // largeHints is the origin of the large hints for one owner.
 type largeHints struct {
@@ -99,21 +100,21 @@ func (o largeHints) request(k *largeKey, set version.Siblings) core.Message {
 
 func (o largeHints) canCall(n id.Node) bool { return isCallable(o.view, n) }
 
-func (largeHints) isStored(x *transfer) bool { return x.allAcked() }
+func (largeHints) isStored(x *peercall.Request) bool { return !x.Pending() }
 
 func (o largeHints) complete(now core.Now, k *largeKey, set version.Siblings, out *core.Out) {
-	_, toSelf := o.route.receivers(k.partition, o.owner)
-	hint := &delivery{transfer: k.transfer, key: k.key, owner: o.owner, set: set, toSelf: toSelf && !k.passedOn, passedOn: k.passedOn}
+	_, toSelf := o.route.receivers(k.Partition, o.owner)
+	hint := &delivery{Request: k.Request, key: k.key, owner: o.owner, set: set, toSelf: toSelf && !k.passedOn, passedOn: k.passedOn}
 	o.completeHint(now, hint, out)
 	o.due = min(o.due, o.route.retryAt)
 }
 
 func (o largeHints) review(now core.Now, k *largeKey, newLayouts bool) {
 	if newLayouts {
-		if receivers, _ := o.route.receivers(k.partition, o.owner); k.passedOn || !k.hasTargets(receivers) {
-			o.large.keys.remove(k)
+		if receivers, _ := o.route.receivers(k.Partition, o.owner); k.passedOn || !k.hasTargets(receivers) {
+			o.large.keys.open.Remove(k)
 		}
-	} else if k.passedOn && o.route.canReceive(now, k.partition, o.owner) {
+	} else if k.passedOn && o.route.canReceive(now, k.Partition, o.owner) {
 		o.large.giveUp(now, k) // the owner has returned, and gets the hint itself
 	}
 }

@@ -185,7 +185,7 @@ func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 	q.pool.Charge(now.Mono, p.slot, admission.ItemCost*len(m.Known))
 	q.caller.Try(&p.call, from.node)
 	p.state, p.askedAt, p.due = requested, now.Mono, now.Mono+chunkTime(p.timeouts)
-	request := q.envelope(from.node, p.partition, from.req, p.due, m)
+	request := q.Envelope(from.node, p.partition, from.req, p.due, m)
 	out.SendAfter(batch, &request)
 	if bug.On(bug.CursorAhead) && !m.Hints {
 		ahead := *p

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -38,7 +39,7 @@ type scan struct {
 
 // push is one key that is sent to all of its owners.
 type push struct {
-	transfer
+	peercall.Request
 	key  core.Key
 	set  version.Siblings
 	hash core.TreeHash // only if the owners list their keys
@@ -77,7 +78,7 @@ func (q *pusher) next() time.Duration {
 	case len(q.keys.open) == 0:
 		return max(q.due, q.pool.RetryAt(&q.slot))
 	}
-	return max(min(q.lists.nextDue(), q.keys.nextDue()), q.pool.RetryAt(&q.slot))
+	return max(min(q.lists.open.NextDue(), q.keys.open.NextDue()), q.pool.RetryAt(&q.slot))
 }
 
 // tick reads the next window, or sends again what was not acknowledged. Before that,
@@ -90,8 +91,8 @@ func (q *pusher) tick(now core.Now, out *core.Out) {
 			q.fillWindow(now, out)
 		}
 	case q.next() <= now.Mono && q.pool.MayStep(now.Mono, &q.slot):
-		q.lists.timeOut(now, q.caller, out, func(_ *listing, t *target) { t.tries++ })
-		q.keys.timeOut(now, q.caller, out, func(_ *push, t *target) { t.tries++ })
+		q.lists.timeOut(now, q.caller, out, func(_ *listing, t *peercall.Target) { t.Tries++ })
+		q.keys.timeOut(now, q.caller, out, func(_ *push, t *peercall.Target) { t.Tries++ })
 		q.sendDue(now, out)
 	}
 }
@@ -123,11 +124,11 @@ func (q *pusher) fillWindow(now core.Now, out *core.Out) {
 	owners := q.liveOwners(partition)
 	for _, item := range items[:covered] {
 		q.scan.after = item.Key
-		q.keys.add(&push{transfer: newTransfer(partition, owners), key: item.Key, set: item.Set}, q.newID())
+		q.keys.add(&push{Request: peercall.NewRequest(partition, owners), key: item.Key, set: item.Set}, q.newID())
 	}
 	invariant.Check(len(q.keys.open) <= pushWindow, "a window has at most pushWindow keys")
 	if ask != nil {
-		q.askForLists(now, &listing{newTransfer(partition, owners), ask, covered}, out)
+		q.askForLists(now, &listing{peercall.NewRequest(partition, owners), ask, covered}, out)
 		return
 	}
 	for _, owner := range owners {
@@ -160,11 +161,11 @@ func (q *pusher) endPartition(now core.Now) {
 // pushTo sends an owner the keys of the window that it has not stored yet. Large ones move to their own queue.
 func (q *pusher) pushTo(now core.Now, owner id.Node, out *core.Out) {
 	for _, p := range slices.Clone(q.keys.open) {
-		switch t := p.target(owner); {
-		case t.acked:
+		switch t := p.Target(owner); {
+		case t.Acked:
 		case p.set.Size() > id.LargeBytes:
-			q.large.add(&largeKey{transfer: newTransfer(p.partition, q.liveOwners(p.partition)), origin: largePushes{q}, key: p.key, waits: true})
-			q.keys.remove(p)
+			q.large.add(&largeKey{Request: peercall.NewRequest(p.Partition, q.liveOwners(p.Partition)), origin: largePushes{q}, key: p.key, waits: true})
+			q.keys.open.Remove(p)
 		default:
 			q.sendKey(now, p, t, out)
 		}
@@ -173,68 +174,68 @@ func (q *pusher) pushTo(now core.Now, owner id.Node, out *core.Out) {
 
 // sendDue sends the requests of the window whose next try is due.
 func (q *pusher) sendDue(now core.Now, out *core.Out) {
-	for l, t := range q.lists.dueBy(now.Mono) {
+	for l, t := range q.lists.open.DueBy(now.Mono) {
 		q.askForList(now, l, t, out)
 	}
-	for p, t := range q.keys.dueBy(now.Mono) {
+	for p, t := range q.keys.open.DueBy(now.Mono) {
 		q.sendKey(now, p, t, out)
 	}
 	q.removeStored(now, out) // an owner that is missing may not be needed any more
 }
 
 // sendKey sends a key to one of its owners.
-func (q *pusher) sendKey(now core.Now, p *push, t *target, out *core.Out) {
-	if q.callOwner(now, &p.transfer, t, &core.Apply{Key: p.key, Set: p.set}, out) {
+func (q *pusher) sendKey(now core.Now, p *push, t *peercall.Target, out *core.Out) {
+	if q.callOwner(now, &p.Request, t, &core.Apply{Key: p.key, Set: p.set}, out) {
 		q.pool.ChargeRemote(now.Mono, &q.slot, admission.MessageCost+p.set.Size())
 		q.moved += uint64(p.key.Len() + p.set.Size())
 	}
 }
 
 // callOwner sends a request about the window, and reports whether the breaker has allowed it.
-func (q *pusher) callOwner(now core.Now, x *transfer, t *target, m core.Message, out *core.Out) bool {
-	invariant.Check(!t.acked, "an owner that has acknowledged a request does not get it again")
-	invariant.Check(t.node != q.config.Self, "a node pushes no key to itself")
-	if q.caller.Open(t.node) {
-		t.due = now.Mono + retryPause
+func (q *pusher) callOwner(now core.Now, x *peercall.Request, t *peercall.Target, m core.Message, out *core.Out) bool {
+	invariant.Check(!t.Acked, "an owner that has acknowledged a request does not get it again")
+	invariant.Check(t.Node != q.config.Self, "a node pushes no key to itself")
+	if q.caller.Open(t.Node) {
+		t.Due = now.Mono + retryPause
 		return false
 	}
-	q.send(x, t, now.Mono+q.large.smallTimeout(t.node)<<min(t.tries, maxDoublings), m, out)
+	q.Send(x, t, now.Mono+q.large.smallTimeout(t.Node)<<min(t.Tries, maxDoublings), m, out)
 	return true
 }
 
 func (q *pusher) answered(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, t := q.lists.awaited(e.Req, e.From); t != nil {
+	if _, t := q.lists.open.Awaited(e.Req, e.From); t != nil {
 		q.listAnswered(now, t, e, out)
 		return
 	}
 	if q.keys.inWindow(e.Req) {
 		q.slot.SetRemoteRate(core.RateOf(e.Msg))
 	}
-	_, t := q.keys.awaited(e.Req, e.From)
+	_, t := q.keys.open.Awaited(e.Req, e.From)
 	if t == nil {
 		return
 	}
 	switch e.Msg.(type) {
 	case *core.Applied:
-		q.acknowledge(now, t, out)
+		q.Acknowledge(now, t, out)
 		if q.removeStored(now, out) {
 			q.tick(now, out)
 		}
 	case *core.Refused:
-		q.caller.RefusedBy(&t.call, e, out)
-		t.due = now.Mono + retryPause
+		q.caller.RefusedBy(&t.Call, e, out)
+		t.Due = now.Mono + retryPause
 	}
 }
 
 func (q *pusher) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	var t *target
+	var t *peercall.Target
 	if q.lists.inWindow(e.Req) {
 		_, t = q.lists.notSent(q.caller, e, out)
 	} else {
 		_, t = q.keys.notSent(q.caller, e, out)
 	}
 	if t != nil {
-		t.due = now.Mono + retryPause
+		t.Due = now.Mono + retryPause
 	}
 }
 
@@ -242,9 +243,9 @@ func (q *pusher) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 // that has ended the window.
 func (q *pusher) removeStored(now core.Now, out *core.Out) bool {
 	q.keys.open = slices.DeleteFunc(q.keys.open, func(p *push) bool {
-		stored := q.isStored(&p.transfer)
+		stored := q.isStored(&p.Request)
 		if stored {
-			q.removeKey(&p.transfer, p.key, p.set, out)
+			q.removeKey(&p.Request, p.key, p.set, out)
 		}
 		return stored
 	})
@@ -257,30 +258,30 @@ func (q *pusher) removeStored(now core.Now, out *core.Out) bool {
 }
 
 // removeKey removes an unowned key whose set the owners have stored. If the key has changed since, it is pushed again.
-func (q *pusher) removeKey(x *transfer, key core.Key, set version.Siblings, out *core.Out) {
-	invariant.Require(!q.Owns(x.partition), "a node removes only keys that it owns in no live layout")
+func (q *pusher) removeKey(x *peercall.Request, key core.Key, set version.Siblings, out *core.Out) {
+	invariant.Require(!q.Owns(x.Partition), "a node removes only keys that it owns in no live layout")
 	invariant.Require(q.hasWriteQuorums(x), "a key is removed only when W owners in each live layout have stored it")
 	if !q.local.Remove(key, set, out) {
-		q.stored(x.partition)
+		q.stored(x.Partition)
 	}
 }
 
 // isStored reports whether this node may remove an unowned key: all owners have stored it. A
 // node that leaves does not wait for owners that cannot be reached, if W others have stored the
 // key in each live layout, as after a write. Anti-entropy repairs the rest.
-func (q *pusher) isStored(x *transfer) bool {
-	if x.allAcked() {
+func (q *pusher) isStored(x *peercall.Request) bool {
+	if !x.Pending() {
 		return true
 	}
-	return q.isLeaving() && !x.awaits(q.isReachable) && q.hasWriteQuorums(x)
+	return q.isLeaving() && !x.Awaits(q.caller.IsReachable) && q.hasWriteQuorums(x)
 }
 
-// hasWriteQuorums reports whether W owners in each live layout have acknowledged a transfer.
-func (q *pusher) hasWriteQuorums(x *transfer) bool {
+// hasWriteQuorums reports whether W owners in each live layout have acknowledged a request.
+func (q *pusher) hasWriteQuorums(x *peercall.Request) bool {
 	return !slices.ContainsFunc(q.view.Layouts.Live, func(l *ring.Layout) bool {
 		stored := 0
-		for _, t := range x.targets {
-			if t.acked && l.Owns(t.node, x.partition) {
+		for _, t := range x.Targets {
+			if t.Acked && l.Owns(t.Node, x.Partition) {
 				stored++
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -53,7 +54,7 @@ func (r *router) resume(n id.Node) { delete(r.pauses, n) }
 // canCallNow reports whether a node can be reached and is not paused. If it is paused, a sweep
 // begins at the end of the pause.
 func (r *router) canCallNow(now core.Now, n id.Node) bool {
-	if !r.isReachable(n) {
+	if !r.caller.IsReachable(n) {
 		return false
 	}
 	until := r.pauses[n].until
@@ -66,21 +67,21 @@ func (r *router) canCallNow(now core.Now, n id.Node) bool {
 // address sets who must acknowledge a hint: its receivers, or other nodes that keep it if some of
 // the receivers cannot be reached. It returns false if the hint must wait.
 func (r *router) address(now core.Now, hint *delivery, o core.HintOwner, known *copies) bool {
-	p := hint.partition
+	p := hint.Partition
 	receivers, toSelf := r.receivers(p, hint.owner)
 	if r.canReceive(now, p, hint.owner) {
-		hint.transfer, hint.toSelf = newTransfer(p, receivers), toSelf
+		hint.Request, hint.toSelf = peercall.NewRequest(p, receivers), toSelf
 		return true
 	}
 	var keepers []id.Node
-	unreachable := slices.ContainsFunc(receivers, func(n id.Node) bool { return !r.isReachable(n) })
+	unreachable := slices.ContainsFunc(receivers, func(n id.Node) bool { return !r.caller.IsReachable(n) })
 	switch {
 	case r.isLeaving() && o.Data && unreachable:
 		keepers = r.successors(now, p, hint.owner)
 	case !r.isLeaving() && o.Since != 0:
 		keepers = r.moreKeepers(now, p, hint.owner, known)
 	}
-	hint.transfer, hint.passedOn = newTransfer(p, keepers), true
+	hint.Request, hint.passedOn = peercall.NewRequest(p, keepers), true
 	return len(keepers) > 0
 }
 
@@ -96,7 +97,7 @@ func (r *router) receivers(p ring.Partition, owner id.Node) (peers []id.Node, to
 	}
 	if site := r.view.FindSiteOwner(owner); site != nil {
 		owners := site.Layouts.Newest().Owners(p)
-		i := max(0, slices.IndexFunc(owners, r.isReachable)) // in another site, one owner is enough
+		i := max(0, slices.IndexFunc(owners, r.caller.IsReachable)) // in another site, one owner is enough
 		return []id.Node{owners[i]}, false
 	}
 	all := r.liveOwners(p)

@@ -68,18 +68,6 @@ func (s *shard) isLeaving() bool {
 	return s.view.Leaving && newest != nil && !newest.Has(s.config.Self)
 }
 
-// isReachable reports whether a node is alive and its breaker is closed.
-func (s *shard) isReachable(n id.Node) bool {
-	p, ok := s.view.Peer(n)
-	return ok && p.Status == core.Alive && !s.caller.Open(n)
-}
-
-// isDown reports whether a node looks dead, or its breaker is open.
-func (s *shard) isDown(n id.Node) bool {
-	p, _ := s.view.Peer(n)
-	return p.Status == core.Dead || s.caller.Open(n)
-}
-
 // isRemoved reports whether a member of a live layout was removed from the cluster.
 func (s *shard) isRemoved(n id.Node) bool { return slices.Contains(s.view.Gone, n) }
 

@@ -213,7 +213,7 @@ func (p *pull) nextSource() int {
 	for i := range p.sources {
 		s := &p.sources[i]
 		early := p.stage != replicas && s.kind == replicaOfOwner && p.isUnread(s)
-		if !early && !p.needs(s) || p.isDown(s.node) {
+		if !early && !p.needs(s) || p.caller.IsDown(s.node) {
 			continue
 		}
 		rank := 2 * int(s.kind)

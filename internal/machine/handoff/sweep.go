@@ -82,7 +82,7 @@ func (s *sweeper) next() time.Duration {
 	case s.view.ReadLayout() == nil:
 		return core.Never
 	case len(s.hints.open) > 0:
-		return s.hints.nextDue()
+		return s.hints.open.NextDue()
 	case s.sweeping:
 		return max(s.due, s.pool.RetryAt(&s.slot))
 	}
@@ -184,7 +184,7 @@ func (s *sweeper) fillWindow(now core.Now, out *core.Out) {
 			break
 		}
 	}
-	for hint, t := range s.hints.unacked() {
+	for hint, t := range s.hints.open.Unacked() {
 		s.sendHint(now, hint, t, out)
 	}
 }

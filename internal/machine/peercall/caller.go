@@ -66,11 +66,13 @@ type unreported struct {
 	reportedAt time.Duration
 }
 
-// New returns a Caller that repeats calls by the policy, with random delays from rng. The zero
-// policy repeats no call, and rng may then be nil.
+// New returns a Caller that repeats calls by the policy, with random delays from rng.
 func New(policy backoff.Policy, rng *rand.Rand) *Caller {
 	return &Caller{policy: policy, rng: rng, view: &core.View{}, peers: make(map[id.Node]*unreported)}
 }
+
+// WithoutRetries returns a Caller for a machine that decides itself when it tries again.
+func WithoutRetries() *Caller { return New(backoff.Policy{}, nil) }
 
 // SetView makes the Caller use the breakers of a newer view.
 func (c *Caller) SetView(v *core.View) { c.view = v }
@@ -83,6 +85,18 @@ func (c *Caller) Count(to *core.Counters) { to.Calls.Retries += c.retries }
 func (c *Caller) Open(n id.Node) bool {
 	p, _ := c.view.Peer(n)
 	return p.Circuit.State != core.CircuitClosed && !bug.On(bug.IgnoreBreaker)
+}
+
+// IsReachable reports whether a peer is alive and its breaker is closed.
+func (c *Caller) IsReachable(n id.Node) bool {
+	p, known := c.view.Peer(n)
+	return known && p.Status == core.Alive && !c.Open(n)
+}
+
+// IsDown reports whether a peer is dead, or its breaker is open.
+func (c *Caller) IsDown(n id.Node) bool {
+	p, _ := c.view.Peer(n)
+	return p.Status == core.Dead || c.Open(n)
 }
 
 // Try records that a try is sent. The first one begins the call.

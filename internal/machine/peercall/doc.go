@@ -1,6 +1,6 @@
 // Package peercall has the retries and the circuit breakers of calls to peers, for all
-// machines. A Caller is a calculator that one machine owns. The machine sends the messages,
-// waits for the answers and keeps the time.
+// machines. A Caller is a calculator that one machine owns. A Sender adds request IDs and
+// envelopes. A Table finds the request that an answer belongs to, and the tries that are due.
 //
 // A Call is one request to one peer. It may take several tries, and has one outcome after the
 // last of them:
