@@ -10,7 +10,8 @@
 // are the holders, which are the members that may store keys of the partition (holders.go).
 //
 // Once in Config.Interval the leader searches the due index for keys that are in no round yet
-// (search.go). A round for them has five phases (round.go; serve.go has the other side):
+// (search.go). A round for them has five phases (round.go; serve.go has the other side, and kind.go
+// what differs between the kinds of rounds):
 //
 //  1. Announcing: each participant begins a track in memory (tracker.go). All must have the same
 //     layouts, and know the same members and the same starts of the holders.

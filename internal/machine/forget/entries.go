@@ -5,10 +5,56 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// This file has the rules for the clock entries of keys in use ("Clock entries" in the package documentation).
+// activeClocks removes the clock entries of ended actors from keys in use ("Clock entries" in the package documentation).
+type activeClocks struct{ *Forget }
+
+func (activeClocks) limit() int { return maxClocks }
+
+func (activeClocks) dueSpans(_ core.Now, p ring.Partition) []span { return longClocks(p) }
+
+func (activeClocks) digest(k *track, set version.Siblings) (uint64, bool) {
+	return k.holders.comparedDigest(set), !set.Replaced(k.holders.hasEnded).IsEmpty()
+}
+
+// confirm requires that this node's replica and hint have no version of an ended actor that the leader lacks.
+func (f activeClocks) confirm(_ core.Now, k *track, c candidate, out *core.Out) bool {
+	h := k.holders
+	hint, _ := f.local.ReadHint(c.Key, out)
+	if digest := h.comparedDigest(hint); digest != 0 && digest != c.Digest {
+		return false
+	}
+	if c.owner {
+		return h.comparedDigest(c.set) == c.Digest && k.addDigest(c.Key, h.endedDigest(c.set))
+	}
+	return c.set.IsEmpty() && k.addDigest(c.Key, h.endedDigest(hint))
+}
+
+// invalidates allows a set with versions of exactly the confirmed ended actors, or of none.
+func (activeClocks) invalidates(k *track, at ring.Position, set version.Siblings) bool {
+	confirmed, tracked := k.digests[at]
+	if !tracked && !k.empty {
+		return false
+	}
+	digest := k.holders.endedDigest(set)
+	return digest != 0 && digest != confirmed
+}
+
+// remove drops the clock entries that all holders have confirmed, and ignores them for a while. The versions of ended actors
+// must be the confirmed ones. If such a version was replaced since, other nodes may not know this yet.
+func (f activeClocks) remove(now core.Now, k *track, key core.KeyDigest, set version.Siblings, out *core.Out) bool {
+	gone := set.Replaced(k.holders.hasEnded)
+	digest, confirmed := k.digests[key.Key.Position()]
+	if !confirmed || k.holders.endedDigest(set) != digest || gone.IsEmpty() {
+		return false
+	}
+	f.tracker.dropped.add(now.Mono, key.Key, gone)
+	f.progress.Pruned += uint64(f.local.Drop(key.Key, gone, out))
+	return true
+}
 
 // hasEnded reports whether an actor mints no more versions in the partition, because it is not the running process of a holder.
 // All holders agree on this, because they compare their digests.
@@ -29,12 +75,6 @@ func (h *holders) endedDigest(set version.Siblings) uint64 {
 	return xxhash.Sum64(b) | 1
 }
 
-// fits reports whether a set has versions of exactly the ended actors in a digest, or of none.
-func (h *holders) fits(set version.Siblings, digest uint64) bool {
-	own := h.endedDigest(set)
-	return own == 0 || own == digest
-}
-
 // comparedDigest is endedDigest, and also covers which shares of counters the ended actors have. A node that has lost a share in a
 // crash must get it back before it absorbs the amounts that this share carries (scenario prune-lost-share).
 func (h *holders) comparedDigest(set version.Siblings) uint64 {
@@ -45,37 +85,4 @@ func (h *holders) comparedDigest(set version.Siblings) uint64 {
 		}
 	}
 	return digest
-}
-
-// confirmEntries reports whether this node's replica and hint have no version of an ended actor that the leader lacks. If so,
-// it tracks the key.
-func (k *track) confirmEntries(key core.KeyDigest, owner bool, set, hint version.Siblings) bool {
-	h, at := k.holders, key.Key.Position()
-	same, tracked := set.IsEmpty(), h.endedDigest(hint)
-	if owner {
-		same, tracked = h.comparedDigest(set) == key.Digest, h.endedDigest(set)
-	}
-	hinted := h.comparedDigest(hint)
-	otherHint := hinted != 0 && hinted != key.Digest
-	earlier, taken := k.digests[at] // perhaps by another key at this position
-	conflict := taken && earlier != tracked
-	if !same || otherHint || conflict {
-		return false
-	}
-	k.digests[at] = tracked
-	return true
-}
-
-// forgetEntries drops the clock entries that all holders have confirmed, and ignores them for a while. The versions of ended actors
-// must be the confirmed ones. If such a version was replaced since, other nodes may not know this yet.
-func (f *Forget) forgetEntries(now core.Now, k *track, key core.Key, out *core.Out) bool {
-	set, _ := f.local.Read(key, out)
-	gone := set.Replaced(k.holders.hasEnded)
-	digest, confirmed := k.digests[key.Position()]
-	if !confirmed || k.holders.endedDigest(set) != digest || gone.IsEmpty() {
-		return false
-	}
-	f.tracker.dropped.add(now.Mono, key, gone)
-	f.progress.Pruned += uint64(f.local.Drop(key, gone, out))
-	return true
 }

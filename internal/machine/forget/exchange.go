@@ -96,7 +96,7 @@ func (f *Forget) accept(now core.Now, r *round, from id.Node, answer core.Messag
 			r.unconfirmed[i] = true
 		}
 	}
-	if !ok || len(except) > 0 && r.kind == core.RoundKeys {
+	if delaysKeys := r.removesKeys() && len(except) > 0; !ok || delaysKeys {
 		r.partition.delay.blame(now, from)
 	}
 	return ok

@@ -5,11 +5,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// This file has the rules for the hidden lives of keys that stay ("Hidden lives" in the package documentation).
+// oldLives removes the oldest hidden lives of keys that stay ("Hidden lives" in the package documentation).
+type oldLives struct{ *Forget }
 
 // hiddenLives is what a round would remove from a key.
 type hiddenLives struct {
@@ -26,27 +28,42 @@ func (k *track) hiddenIn(set version.Siblings) (h hiddenLives) {
 	return h
 }
 
-// confirmLives reports whether an owner has the same hidden lives as the leader, also by its own clock, or another holder has nothing
-// of the key. If so, it tracks the key.
-func (k *track) confirmLives(key core.KeyDigest, owner bool, set version.Siblings, endedBy int64) bool {
-	h, at := k.hiddenIn(set), key.Key.Position()
-	same := set.IsEmpty()
-	if owner {
-		same = h.digest == key.Digest && h.expired <= endedBy
-	}
-	earlier, taken := k.digests[at] // perhaps by another key at this position
-	conflict := taken && earlier != key.Digest
-	if conflict || !same && !bug.On(bug.RemoveLivesUncompared) {
-		return false
-	}
-	k.digests[at] = key.Digest
-	return true
+func (oldLives) limit() int { return maxLives }
+
+func (f oldLives) dueSpans(now core.Now, p ring.Partition) []span {
+	return []span{spanOf(p, core.DueHidden, 0, f.endedBy(now))}
 }
 
-// forgetLives removes the hidden lives that all holders have confirmed. The clock goes on covering them, so an owner that misses the
+func (oldLives) digest(k *track, set version.Siblings) (uint64, bool) {
+	digest := k.hiddenIn(set).digest
+	return digest, digest != 0
+}
+
+// confirm requires that an owner has the same hidden lives as the leader, also by its own clock, and that another holder has nothing
+// of the key.
+func (f oldLives) confirm(now core.Now, k *track, c candidate, _ *core.Out) bool {
+	if bug.On(bug.RemoveLivesUncompared) {
+		return k.addDigest(c.Key, c.Digest)
+	}
+	if c.hinted {
+		return false
+	}
+	h, endedBy := k.hiddenIn(c.set), f.endedBy(now)
+	if c.owner {
+		return h.digest == c.Digest && h.expired <= endedBy && k.addDigest(c.Key, c.Digest)
+	}
+	return c.set.IsEmpty() && k.addDigest(c.Key, c.Digest)
+}
+
+func (oldLives) invalidates(k *track, at ring.Position, set version.Siblings) bool {
+	confirmed, tracked := k.digests[at]
+	differs := tracked && k.hiddenIn(set).digest != confirmed
+	return k.empty || differs
+}
+
+// remove removes the hidden lives that all holders have confirmed. The clock goes on covering them, so an owner that misses the
 // removal loses them in its next merge.
-func (f *Forget) forgetLives(k *track, key core.KeyDigest, out *core.Out) bool {
-	set, _ := f.local.Read(key.Key, out)
+func (f oldLives) remove(_ core.Now, k *track, key core.KeyDigest, set version.Siblings, out *core.Out) bool {
 	h := k.hiddenIn(set)
 	if h.digest == 0 || h.digest != k.digests[key.Key.Position()] {
 		return false

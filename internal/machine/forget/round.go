@@ -65,9 +65,13 @@ type round struct {
 // gap returns the time for which a round waits.
 func (f *Forget) gap() time.Duration { return min(f.config.TTL, roundGap) }
 
+// removesKeys reports whether a round removes whole keys. Only such a round releases former holders, and has overdue keys.
+func (r *round) removesKeys() bool { return r.kind == core.RoundKeys }
+
 // hasWork reports whether a round may remove a key or release a member.
 func (r *round) hasWork() bool {
-	return len(r.keys) > 0 || r.kind == core.RoundKeys && slices.ContainsFunc(r.participants, func(a participant) bool { return a.former })
+	mayRelease := r.removesKeys() && slices.ContainsFunc(r.participants, func(a participant) bool { return a.former })
+	return len(r.keys) > 0 || mayRelease
 }
 
 func (r *round) covers(entry []byte) bool {
@@ -119,7 +123,7 @@ func (f *Forget) advance(now core.Now, r *round, out *core.Out) {
 			return
 		}
 		f.unblock(r.partition)
-		if r.kind == core.RoundKeys {
+		if r.removesKeys() {
 			f.release(r, out)
 		}
 		r.beginScan(removing)
@@ -182,32 +186,28 @@ func (f *Forget) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.K
 	records, size := 0, 0
 	for len(r.cursor.entries) > 0 && records < batchKeys && size < batchBytes {
 		entry, key := r.cursor.take()
-		if !r.includes(key, f.hashOf(key)) {
+		hash := f.hashOf(key)
+		if !r.includes(key, hash) {
 			continue
 		}
 		set, current := f.local.DueSet(entry, out)
 		records, size = records+1, size+key.Len()+set.Size()
-		switch h := r.own.holders; {
-		case !current:
-		case r.kind != core.RoundKeys && f.isBeingRemoved(r.partition, key):
-		case r.kind == core.RoundLives:
-			if digest := r.own.hiddenIn(set).digest; digest != 0 {
-				keys = append(keys, core.KeyDigest{Key: key, Digest: digest})
-			}
-		case r.kind != core.RoundActiveClocks:
-			keys = append(keys, core.KeyDigest{Key: key, Digest: digestOf(set)})
-		case !set.Replaced(h.hasEnded).IsEmpty():
-			keys = append(keys, core.KeyDigest{Key: key, Digest: h.comparedDigest(set)})
+		if !current || r.leavesToOther(key, hash) {
+			continue
+		}
+		if digest, ok := r.own.rules.digest(r.own, set); ok {
+			keys = append(keys, core.KeyDigest{Key: key, Digest: digest})
 		}
 	}
 	f.budget.chargeRemote(now.Mono, records*admission.ItemCost+size)
 	return keys
 }
 
-// isBeingRemoved reports whether a round removes a whole key. Any other removal would make it wait for another round.
-func (f *Forget) isBeingRemoved(p *partition, key core.Key) bool {
-	hash := f.hashOf(key)
-	return slices.ContainsFunc(p.rounds, func(r *round) bool { return r.kind == core.RoundKeys && r.includes(key, hash) })
+// leavesToOther reports whether this round would remove a part of a key that another round removes as a whole. That change would
+// make the key wait for a further round.
+func (r *round) leavesToOther(key core.Key, hash uint64) bool {
+	removesIt := func(other *round) bool { return other.removesKeys() && other.includes(key, hash) }
+	return !r.removesKeys() && slices.ContainsFunc(r.partition.rounds, removesIt)
 }
 
 // suspend lets an active round wait until a time.

@@ -3,7 +3,6 @@ package forget
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 	"sort"
 	"time"
@@ -71,22 +70,6 @@ func (f *Forget) planSearches(now core.Now) {
 	slices.SortStableFunc(f.partitions, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
 }
 
-// dueSpans returns where the due index has the work for a kind of round. A round for a tombstone begins so late that it ends after
-// Config.TTL. Tombstones from the future were written by a wrong clock, and do not wait.
-func (f *Forget) dueSpans(now core.Now, p ring.Partition, kind core.RoundKind) []span {
-	if kind == core.RoundLives {
-		return []span{spanOf(p, core.DueHidden, 0, f.endedBy(now))}
-	}
-	if kind != core.RoundKeys {
-		return []span{spanOf(p, core.DueClock, 0, 0)}
-	}
-	return []span{
-		spanOf(p, core.DueEnded, 0, f.endedBy(now)),
-		spanOf(p, core.DueDeleted, 0, int64(now.Wall-(f.config.TTL-f.gap()))),
-		spanOf(p, core.DueDeleted, int64(now.Wall+core.MaxClockError), math.MaxInt64-1),
-	}
-}
-
 // stepSearch does one step of the search of the next partition.
 func (f *Forget) stepSearch(now core.Now, out *core.Out) {
 	p := f.partitions[0]
@@ -96,10 +79,13 @@ func (f *Forget) stepSearch(now core.Now, out *core.Out) {
 			f.endSearch(now, overdueInterval)
 			return
 		}
-		f.search = &search{partition: p, cursor: cursor{spans: f.dueSpans(now, p.number, core.RoundKeys)}}
+		f.search = &search{partition: p}
 	}
 	s := f.search
 	for ; s.kind < core.RoundKinds; s.kind++ {
+		if s.cursor.isDone() { // the search for this kind begins
+			s.cursor = cursor{spans: f.rulesOf(s.kind).dueSpans(now, p.number)}
+		}
 		f.collectKeys(now, s, out)
 		if blocked := f.beginRound(now, s, out); blocked {
 			f.endSearch(now, 0)
@@ -108,7 +94,6 @@ func (f *Forget) stepSearch(now core.Now, out *core.Out) {
 		if !s.cursor.isDone() {
 			return
 		}
-		s.cursor = cursor{spans: f.dueSpans(now, p.number, s.kind+1)}
 	}
 	if s.began {
 		f.endSearch(now, f.gap()/maxSearchesPerGap)
@@ -122,22 +107,23 @@ func (f *Forget) stepSearch(now core.Now, out *core.Out) {
 
 // collectKeys adds the keys of the next entries to a search. At the limit of memory, it leaves the rest to a later search.
 func (f *Forget) collectKeys(now core.Now, s *search, out *core.Out) {
-	limit := [...]int{core.RoundKeys: maxKeys, core.RoundIdleClocks: maxClocks, core.RoundActiveClocks: maxClocks, core.RoundLives: maxLives}[s.kind]
-	if f.keys[s.kind]+len(s.keys) >= limit {
+	if f.keys[s.kind]+len(s.keys) >= f.rulesOf(s.kind).limit() {
 		s.cursor = cursor{}
 	}
-	for f.read(now, &s.cursor, out); len(s.cursor.entries) > 0 && len(s.keys) < f.roundKeys; {
+	f.read(now, &s.cursor, out)
+	for len(s.cursor.entries) > 0 && len(s.keys) < f.roundKeys {
 		entry, key := s.cursor.take()
 		hash := f.hashOf(key)
 		isTaken := func(r *round) bool { return r.kind == s.kind && r.covers(entry) && r.includes(key, hash) }
 		if slices.ContainsFunc(s.partition.rounds, isTaken) {
 			continue
 		}
-		if len(s.keys) == 0 || s.spansLeft != len(s.cursor.spans) {
-			s.spans, s.spansLeft = append(s.spans, span{from: bytes.Clone(entry)}), len(s.cursor.spans)
+		if inNewSpan := len(s.keys) == 0 || s.spansLeft != len(s.cursor.spans); inNewSpan {
+			s.spans = append(s.spans, span{from: bytes.Clone(entry)})
+			s.spansLeft = len(s.cursor.spans)
 		}
 		last := &s.spans[len(s.spans)-1]
-		last.to = append(append(last.to[:0], entry...), 0)
+		last.to = append(append(last.to[:0], entry...), 0) // just after the entry
 		s.keys = append(s.keys, hash)
 	}
 }
@@ -154,11 +140,13 @@ func (f *Forget) beginRound(now core.Now, s *search, out *core.Out) (blocked boo
 	if !r.hasWork() {
 		return false
 	}
-	if i := slices.IndexFunc(r.participants, func(a participant) bool { return f.sender.IsDown(a.node) }); i >= 0 && !bug.On(bug.ReapWithoutSilent) {
-		f.block(now, p, r.participants[i].node)
-		return true
+	for _, a := range r.participants {
+		if f.sender.IsDown(a.node) && !bug.On(bug.ReapWithoutSilent) {
+			f.block(now, p, a.node)
+			return true
+		}
 	}
-	if s.cursor.isDone() || len(s.keys) == f.roundKeys {
+	if complete := s.cursor.isDone() || len(s.keys) == f.roundKeys; complete {
 		s.keys, s.spans, s.began = nil, nil, true
 		f.begin(now, r, out)
 	}

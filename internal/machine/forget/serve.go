@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Serve answers the leader of a round. The caller has already checked the cluster and the deadline, and that the stamp is not
@@ -104,7 +103,7 @@ func (f *Forget) track(now core.Now, p ring.Partition, k *track, m *core.Track, 
 		return &core.Tracked{Serial: k.serial, Empty: k.empty, Changed: slices.Clone(k.changed.bits)}
 	case k == nil:
 		k = &track{
-			round: m.Round, kind: m.Kind, cutoff: m.Cutoff, serial: f.newNumber(), holders: f.holdersOf(p), until: now.Mono + trackGaps*f.gap(),
+			round: m.Round, rules: f.rulesOf(m.Kind), cutoff: m.Cutoff, serial: f.newNumber(), holders: f.holdersOf(p), until: now.Mono + trackGaps*f.gap(),
 			empty:     !f.layout.Owns(f.config.Self, p) && f.holdsNothing(p, out),
 			confirmed: filter{seed: ^m.Round, size: m.FilterBytes},
 			changed:   filter{seed: m.Round, size: m.FilterBytes},
@@ -136,19 +135,7 @@ func (f *Forget) confirm(now core.Now, p ring.Partition, k *track, keys []core.K
 		set, setBatch := f.local.Read(key.Key, out)
 		hinted, hintBatch := f.local.HoldsHint(key.Key, out)
 		batch = max(batch, setBatch, hintBatch)
-		confirmed := false
-		switch {
-		case k.kind == core.RoundActiveClocks:
-			hint, _ := f.local.ReadHint(key.Key, out)
-			confirmed = k.confirmEntries(key, owner, set, hint)
-		case k.kind == core.RoundLives:
-			confirmed = (!hinted || bug.On(bug.RemoveLivesUncompared)) && k.confirmLives(key, owner, set, f.endedBy(now))
-		case hinted:
-		case owner && f.isSameAndDue(now, k.kind, set, key.Digest), !owner && set.IsEmpty():
-			confirmed = true
-			k.confirmed.add(key.Key.Position())
-		}
-		if !confirmed {
+		if !k.rules.confirm(now, k, candidate{KeyDigest: key, set: set, owner: owner, hinted: hinted}, out) {
 			answer.Except = append(answer.Except, uint32(i))
 		}
 	}
@@ -158,11 +145,6 @@ func (f *Forget) confirm(now core.Now, p ring.Partition, k *track, keys []core.K
 	return answer, batch
 }
 
-// isSameAndDue reports whether a set has a digest. A key that is removed as a whole must also be gone by this node's own clock.
-func (f *Forget) isSameAndDue(now core.Now, kind core.RoundKind, set version.Siblings, digest uint64) bool {
-	return digestOf(set) == digest && (kind != core.RoundKeys || set.IsGone(f.endedBy(now)))
-}
-
 // forget removes or prunes the keys that have not changed.
 func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.KeyDigest, out *core.Out) *core.Forgotten {
 	answer := &core.Forgotten{}
@@ -170,14 +152,9 @@ func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.Ke
 	k.until, k.removing = now.Mono+f.gap(), true
 	for i, key := range keys {
 		done := false
-		switch {
-		case !owner || k.changed.mayHave(key.Key.Position()):
-		case k.kind == core.RoundActiveClocks:
-			done = f.forgetEntries(now, k, key.Key, out)
-		case k.kind == core.RoundLives:
-			done = f.forgetLives(k, key, out)
-		default:
-			done = f.forgetKey(now, k.kind, key, out)
+		if owner && !k.changed.mayHave(key.Key.Position()) {
+			set, _ := f.local.Read(key.Key, out)
+			done = k.rules.remove(now, k, key, set, out)
 		}
 		if !done {
 			answer.Except = append(answer.Except, uint32(i))
@@ -185,22 +162,4 @@ func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.Ke
 	}
 	k.removing = false
 	return answer
-}
-
-// forgetKey removes or prunes a key, if its set is the leader's, and is durable.
-func (f *Forget) forgetKey(now core.Now, kind core.RoundKind, key core.KeyDigest, out *core.Out) bool {
-	set, _ := f.local.Read(key.Key, out)
-	if !f.isSameAndDue(now, kind, set, key.Digest) {
-		return false
-	}
-	if kind == core.RoundIdleClocks {
-		pruned := f.local.Prune(key.Key, set, out)
-		f.progress.Pruned += uint64(pruned)
-		return pruned > 0
-	}
-	removed := f.local.Remove(key.Key, set, out)
-	if removed {
-		f.progress.Reaped++
-	}
-	return removed
 }

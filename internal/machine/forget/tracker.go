@@ -29,7 +29,7 @@ type Tracker struct {
 // key keeps both, which is safe.
 type track struct {
 	round   uint64
-	kind    core.RoundKind
+	rules   kindRules
 	serial  uint64 // see core.Tracked
 	holders *holders
 	cutoff  int64         // see core.Track
@@ -55,7 +55,7 @@ func (t *Tracker) Changed(at ring.Position, set version.Siblings) {
 		return
 	}
 	for _, k := range t.tracks[t.layout.At(at)] {
-		if !k.removing && k.isInvalidatedBy(at, set) {
+		if !k.removing && k.rules.invalidates(k, at, set) {
 			k.changed.add(at)
 		}
 	}
@@ -75,17 +75,13 @@ func (t *Tracker) earn(set version.Siblings) {
 
 func costOf(set version.Siblings) int { return admission.ItemCost + set.Size() }
 
-// isInvalidatedBy reports whether a change may undo what this node has confirmed.
-func (k *track) isInvalidatedBy(at ring.Position, set version.Siblings) bool {
-	digest, confirmed := k.digests[at]
-	switch k.kind {
-	case core.RoundActiveClocks:
-		return (k.empty || confirmed) && !k.holders.fits(set, digest)
-	case core.RoundLives:
-		return k.empty || confirmed && k.hiddenIn(set).digest != digest
-	case core.RoundKeys, core.RoundIdleClocks, core.RoundKinds:
+// addDigest tracks a key by a digest. It returns false if the key's position has another digest, perhaps of another key.
+func (k *track) addDigest(key core.Key, digest uint64) bool {
+	if earlier, taken := k.digests[key.Position()]; taken {
+		return earlier == digest
 	}
-	return k.empty || k.confirmed.mayHave(at)
+	k.digests[key.Position()] = digest
+	return true
 }
 
 // find returns the track of a round, or nil.
