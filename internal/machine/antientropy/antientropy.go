@@ -91,7 +91,7 @@ type AntiEntropy struct {
 	peers     []*peer                  // other owners of this shard's partitions, sorted by ID
 	dirty     []*dirty                 // oldest first
 	required  []*required              // oldest first
-	next      nextExchange             // the exchange that starts next
+	next      purpose                  // the exchange that starts next
 	due       time.Duration            // Mono, when next starts; core.Never if there is none
 	exchange  *exchange                // the current exchange, or nil
 	requests  peercall.Table[*request] // of the exchange, pending or not, by the slots of their IDs
@@ -163,7 +163,7 @@ func (a *AntiEntropy) compareAfterLoss() {
 	}
 	first := a.disks == 0
 	a.disks = v.Disks
-	if !l.HasFallbacks() || first && v.Compared == v.Disks {
+	if comparedBeforeStart := first && v.Compared == v.Disks; comparedBeforeStart || !l.HasFallbacks() {
 		return
 	}
 	for p := a.config.Shard; p < l.Partitions(); p += a.config.Shards {
@@ -268,7 +268,7 @@ func (a *AntiEntropy) SendFailed(now core.Now, e *core.Envelope, out *core.Out) 
 
 // Report returns the progress of this shard. changed is true if Control should get it now.
 func (a *AntiEntropy) Report(now core.Now) (r core.TreeReport, changed bool) {
-	if !a.changed || now.Mono < a.reportedAt+reportInterval && a.reportedAt != 0 {
+	if recent := a.reportedAt != 0 && now.Mono < a.reportedAt+reportInterval; recent || !a.changed {
 		return a.lastReport, false
 	}
 	a.lastReport, a.reportedAt, a.changed = a.Progress(), now.Mono, false

@@ -13,9 +13,7 @@ import (
 
 // exchange is the comparison and repair of partitions with one peer.
 type exchange struct {
-	peer     *peer
-	dirty    bool          // it is about dirty partitions
-	required *required     // what it is for; nil: no barrier waits for it
+	purpose
 	began    time.Duration // Mono
 	compares bool          // at least one partition has a hash tree, so that the peer is asked
 	peerFull bool          // the peer has refused a set because its disk is full
@@ -283,15 +281,14 @@ func (a *AntiEntropy) refused(now core.Now, n int, m *core.Refused, e *core.Enve
 	switch {
 	case n >= 0 && m.Why == core.RefusedInvalid:
 		a.local.Conflict()
-		a.notSent()
-		a.endKey(now, n)
 	case n >= 0 && m.Why == core.RefusedStorageFull:
 		a.exchange.peerFull = true
-		a.notSent()
-		a.endKey(now, n)
 	default:
 		a.end(now, retryPause)
+		return
 	}
+	a.notSent()
+	a.endKey(now, n)
 }
 
 // nodesDiffer handles the answer to a comparison of nodes. It ignores nodes that were not asked

@@ -80,23 +80,19 @@ func (a *AntiEntropy) sendsLarge() bool {
 func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 	it := &a.exchange.keys[n]
 	set, _ := a.local.Read(it.key, out)
-	if set.IsEmpty() {
-		a.endKey(now, n)
-		return
-	}
-	if a.exchange.peerFull && len(set.Live()) > 0 {
+	switch {
+	case set.IsEmpty():
+	case a.exchange.peerFull && len(set.Live()) > 0:
 		a.notSent()
-		a.endKey(now, n)
-		return
-	}
-	if set.Size() > id.LargeBytes && a.sendsLarge() {
+	case set.Size() > id.LargeBytes && a.sendsLarge():
 		a.exchange.large = append(a.exchange.large, difference{key: it.key, push: true})
-		a.endKey(now, n)
+	default:
+		a.pool.ChargeRemote(now.Mono, &a.slot, set.Size())
+		it.pushing = true
+		a.send(now, firstKeySlot+n, a.exchange.walk.partition, &core.Apply{Key: it.key, Set: set}, out)
 		return
 	}
-	a.pool.ChargeRemote(now.Mono, &a.slot, set.Size())
-	it.pushing = true
-	a.send(now, firstKeySlot+n, a.exchange.walk.partition, &core.Apply{Key: it.key, Set: set}, out)
+	a.endKey(now, n)
 }
 
 // fetched merges the peer's set into this node's replica, and sends the result if the peer

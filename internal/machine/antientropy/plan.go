@@ -114,20 +114,20 @@ func (a *AntiEntropy) peerOf(n id.Node) *peer {
 	return a.peers[i]
 }
 
-// nextExchange is the exchange that starts next.
-type nextExchange struct {
+// purpose says with whom an exchange is, and why.
+type purpose struct {
 	peer     *peer
-	dirty    bool // it is about dirty partitions
-	required *required
+	dirty    bool      // it is about dirty partitions
+	required *required // nil: no barrier waits for it
 }
 
 // schedule computes which exchange is due first, and when. It must be called after each change of
 // the peers, their times or the dirty partitions.
 func (a *AntiEntropy) schedule() {
-	a.next, a.due = nextExchange{}, core.Never
+	a.next, a.due = purpose{}, core.Never
 	for _, r := range a.required {
 		if r.due < a.due && a.sender.IsReachable(r.node) {
-			a.next, a.due = nextExchange{peer: a.peerOf(r.node), required: r}, r.due
+			a.next, a.due = purpose{peer: a.peerOf(r.node), required: r}, r.due
 		}
 	}
 	if a.config.Interval == 0 {
@@ -136,13 +136,13 @@ func (a *AntiEntropy) schedule() {
 	for _, d := range a.dirty {
 		for _, n := range d.owners {
 			if q := a.peerOf(n); q.dirtyDue < a.due && a.sender.IsReachable(n) {
-				a.next, a.due = nextExchange{peer: q, dirty: true}, q.dirtyDue
+				a.next, a.due = purpose{peer: q, dirty: true}, q.dirtyDue
 			}
 		}
 	}
 	for _, q := range a.peers {
 		if len(q.partitions) > 0 && q.due < a.due && a.sender.IsReachable(q.node) {
-			a.next, a.due = nextExchange{peer: q}, q.due
+			a.next, a.due = purpose{peer: q}, q.due
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (a *AntiEntropy) start(now core.Now) bool {
 		return false
 	}
 	q := a.next.peer
-	x := &exchange{peer: q, dirty: a.next.dirty, required: a.next.required, began: now.Mono, maxFetches: initialFetches}
+	x := &exchange{purpose: a.next, began: now.Mono, maxFetches: initialFetches}
 	partitions := q.remaining
 	switch {
 	case x.required != nil:

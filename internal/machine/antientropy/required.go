@@ -42,7 +42,7 @@ func (a *AntiEntropy) Remaining(job uint64) (left int, with id.Node) {
 			continue
 		}
 		with = r.node
-		if a.ownedTree(r.partitions[0]) == nil || !a.local.HasSpace() && !a.view.IsForeign(r.node) {
+		if lacksSpace := !a.local.HasSpace() && !a.view.IsForeign(r.node); lacksSpace || a.ownedTree(r.partitions[0]) == nil {
 			with = a.config.Self
 		}
 		if x := a.exchange; x != nil && x.required == r {

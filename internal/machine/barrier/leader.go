@@ -105,7 +105,7 @@ func (m *Machine) begin(now core.Now, l *lead, out *core.Out) {
 	}
 	l.scope = m.scope(m.view.Site, l.target, dead)
 	needsAll := m.view.Drain != 0 && !bug.On(bug.DrainSkipsDead)
-	if needsAll && len(dead) > 0 || !l.scope.canPass() {
+	if lacksMember := needsAll && len(dead) > 0; lacksMember || !l.scope.canPass() {
 		l.due = core.Never
 		return
 	}

@@ -90,7 +90,8 @@ func (m *Machine) advance(p *part, q *core.Barrier) *core.BarrierReply {
 func (m *Machine) beginStep(p *part) {
 	inSource := p.source.name == m.view.Site
 	// A node that leaves passes its hints to other nodes, so it must finish before they look at their own.
-	delivers := p.step == core.StepHints || p.step == core.StepBegin && !p.source.layout.Has(m.config.Self)
+	deliversEarly := p.step == core.StepBegin && !p.source.layout.Has(m.config.Self)
+	delivers := p.step == core.StepHints || deliversEarly
 	p.undelivered = nil
 	for i := m.config.Shard; i < p.source.layout.Partitions(); i += m.config.Shards {
 		switch partition := ring.Partition(i); {

@@ -79,8 +79,5 @@ func (d *dropped) next() time.Duration {
 
 // Dropped returns the clock entries that this node ignores for a key.
 func (t *Tracker) Dropped(key core.Key) version.Clock {
-	if len(t.dropped.clocks) == 0 {
-		return version.Clock{}
-	}
 	return t.dropped.clocks[string(key.Data())].clock
 }

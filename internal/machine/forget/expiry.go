@@ -178,8 +178,5 @@ func (x *Expiry) dropDue() time.Duration {
 // Next returns when Tick is due, and false if it is not needed.
 func (x *Expiry) Next() (time.Duration, bool) {
 	at := x.due()
-	if at == core.Never {
-		return 0, false
-	}
-	return x.budget.allowedAt(at), true
+	return x.budget.allowedAt(at), at != core.Never
 }

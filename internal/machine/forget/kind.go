@@ -47,14 +47,15 @@ type equalSets struct{ *Forget }
 
 func (equalSets) digest(_ *track, set version.Siblings) (uint64, bool) { return digestOf(set), true }
 
-// confirmEqual is confirm. An owner must have a set that matches, and any other node nothing.
+// confirmEqual confirms a key without a hint, if an owner has a set that matches, or another holder has no set.
 func (equalSets) confirmEqual(k *track, c candidate, matches func() bool) bool {
 	switch {
-	case c.hinted, c.owner && !matches(), !c.owner && !c.set.IsEmpty():
-		return false
+	case c.hinted:
+	case c.owner && matches(), !c.owner && c.set.IsEmpty():
+		k.confirmed.add(c.Key.Position())
+		return true
 	}
-	k.confirmed.add(c.Key.Position())
-	return true
+	return false
 }
 
 func (equalSets) invalidates(k *track, at ring.Position, _ version.Siblings) bool {

@@ -81,8 +81,8 @@ func (r *round) covers(entry []byte) bool {
 // includes reports whether a key belongs to the round, and is not known to have changed.
 func (r *round) includes(key core.Key, hash uint64) bool {
 	_, found := slices.BinarySearch(r.keys, hash)
-	found = found || r.phase == removing && bug.On(bug.ReapUncompared)
-	return found && !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
+	takesAll := r.phase == removing && bug.On(bug.ReapUncompared)
+	return (found || takesAll) && !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
 }
 
 // begin announces a round.

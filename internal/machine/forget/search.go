@@ -134,11 +134,11 @@ func (f *Forget) beginRound(now core.Now, s *search, out *core.Out) (blocked boo
 	p := s.partition
 	mayRelease := s.kind == core.RoundKeys && len(p.rounds) == 0 && f.view.LimitsFallbacks()
 	if len(s.keys) == 0 && !mayRelease {
-		return false
+		return false // without listing the participants, which may read the disk
 	}
 	r := &round{partition: p, kind: s.kind, keys: s.keys, spans: s.spans, participants: f.participantsOf(p, out)}
 	if !r.hasWork() {
-		return false
+		return false // it has no keys, and all former holders are released
 	}
 	for _, a := range r.participants {
 		if f.sender.IsDown(a.node) && !bug.On(bug.ReapWithoutSilent) {

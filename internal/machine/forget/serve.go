@@ -151,14 +151,13 @@ func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.Ke
 	owner := f.layout.Owns(f.config.Self, p)
 	k.until, k.removing = now.Mono+f.gap(), true
 	for i, key := range keys {
-		done := false
 		if owner && !k.changed.mayHave(key.Key.Position()) {
 			set, _ := f.local.Read(key.Key, out)
-			done = k.rules.remove(now, k, key, set, out)
+			if k.rules.remove(now, k, key, set, out) {
+				continue
+			}
 		}
-		if !done {
-			answer.Except = append(answer.Except, uint32(i))
-		}
+		answer.Except = append(answer.Except, uint32(i))
 	}
 	k.removing = false
 	return answer

@@ -42,7 +42,7 @@ func (m *Machine) block(now core.Now, key core.GuardedKey) *blockedKey {
 	if b == nil {
 		b = &blockedKey{m: m, key: key}
 		m.blocked[string(key.Data())] = b
-		m.start(&b.ticket, b)
+		m.start(b)
 		m.wakeAt(&b.ticket, now.Mono+rememberBlocked)
 	}
 	return b

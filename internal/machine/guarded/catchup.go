@@ -108,7 +108,7 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 	}
 	c.partition, question.ListOptions = c.at.partition, question.Bounded()
 	c.reset(c.at.after)
-	m.start(&c.ticket, c)
+	m.start(c)
 	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, question, core.MaxListBytes, compareTries, out))
 	c.settle(now, out)
 }

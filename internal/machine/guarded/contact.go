@@ -67,7 +67,7 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 		return
 	}
 	c.key = key
-	m.start(&c.ticket, c)
+	m.start(c)
 	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: longAgo}, out)
 	m.wakeAt(&c.ticket, now.Mono+m.config.PeerTimeout+2*peer.Trip)
 }
@@ -83,7 +83,8 @@ func (c *contact) hear(now core.Now, e *core.Envelope) {
 	if a.Start == c.start && a.Clock != 0 {
 		reading = c.clock.Or(reading)
 	}
-	if c.start, c.clock = a.Start, reading; a.Code != core.CodeTimeout {
+	c.start, c.clock = a.Start, reading
+	if a.Code != core.CodeTimeout {
 		c.avoided = 0
 	}
 }
@@ -115,7 +116,7 @@ func (c *contact) endPing() (waiting []*request) {
 func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
 	due := c.due
 	waiting := c.endPing()
-	c.m.start(&c.ticket, c)
+	c.m.start(c)
 	c.m.wakeAt(&c.ticket, due)
 	c.avoided = now.Mono + avoidFor
 	for _, r := range waiting {

@@ -81,7 +81,7 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	c.reset(c.left[0].after)
 	g := m.view.Guard
 	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
-	m.start(&c.ticket, c)
+	m.start(c)
 	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live[:1], question, core.MaxGuardedStateBytes, c.fails, out))
 	c.settle(now, out)
 }

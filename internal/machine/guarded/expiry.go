@@ -47,7 +47,7 @@ func (r *request) retryExpiry(now core.Now, present *core.GuardedValue, out *cor
 			Request: r.Request, m: r.m, key: r.key, partition: r.partition, serial: r.serial, try: r.try + 1, clock: r.clock, began: now.Mono,
 		}
 		r.m.end(&r.ticket)
-		r.m.start(&next.ticket, next)
+		r.m.start(next)
 		next.writeAgain(present)
 		next.askNext(now, out)
 	}

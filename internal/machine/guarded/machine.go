@@ -154,7 +154,8 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 
 // Deliver handles a peer's answer.
 func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	if m.clock.hear(e); e.From != m.config.Self {
+	m.clock.hear(e)
+	if e.From != m.config.Self {
 		m.contact(e.From).hear(now, e)
 	}
 	if a, ok := e.Msg.(*core.Prepared); ok && !a.Granted {
@@ -176,7 +177,8 @@ func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // Durable notes that batch n and all earlier ones are durable.
 func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
-	if m.clock.noteDurable(n); m.records.pending() == 0 {
+	m.clock.noteDurable(n)
+	if m.records.pending() == 0 {
 		return
 	}
 	m.records.durable(n)

@@ -131,7 +131,7 @@ func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
 
 func (l *listing) wake(now core.Now, out *core.Out) {
 	m, q := l.m, l.request
-	m.start(&l.ticket, l)
+	m.start(l)
 	l.reset(q.Guarded.After)
 	switch g := m.view.Guard; {
 	case now.Mono >= q.Deadline:
@@ -185,7 +185,7 @@ func (l *listing) collect(now core.Now, out *core.Out) {
 			l.items = append(l.items, core.GuardedItem{Key: s.Key, Value: l.shown(v)})
 		}
 	}
-	l.m.start(&l.ticket, l) // further answers of owners do not count
+	l.m.start(l) // further answers of owners do not count
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
 	l.endIfComplete(out)
 }

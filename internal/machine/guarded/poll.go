@@ -99,14 +99,11 @@ func (p *poll) has(a answer) bool {
 }
 
 // count returns how many owners in a group count. A vote counts only for the disk that has cast it.
-func (p *poll) count(g *decision.Group, counts func(*voter) bool) (n int) {
-	for _, owner := range g.Owners(p.partition) {
+func (p *poll) count(g *decision.Group, counts func(*voter) bool) int {
+	return countFunc(g.Owners(p.partition), func(owner decision.Disk) bool {
 		v := p.find(owner.Node)
-		if v != nil && counts(v) && (v.answer != granted || v.disk == owner.Instance) {
-			n++
-		}
-	}
-	return n
+		return v != nil && counts(v) && (v.answer != granted || v.disk == owner.Instance)
+	})
 }
 
 // majority reports whether more than half of the owners in each live group count.

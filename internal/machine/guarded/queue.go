@@ -24,7 +24,7 @@ func newLimiter(c Config) *admission.RequestLimiter[*request] {
 // admit begins a new request, lets it wait or refuses it. The writes of a transaction do not wait, because the running requests may
 // wait for them.
 func (r *request) admit(now core.Now, out *core.Out) {
-	if r.Guarded.Step != nil && r.Op.IsWrite() || r.m.limiter.MayBegin(now.Mono) {
+	if skipsQueue := r.Guarded.Step != nil && r.Op.IsWrite(); skipsQueue || r.m.limiter.MayBegin(now.Mono) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
 		r.m.refused++
@@ -40,7 +40,7 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	}
 	r.began = now.Mono
 	r.m.limiter.Began()
-	r.m.start(&r.ticket, r)
+	r.m.start(r)
 	r.askNext(now, out)
 }
 

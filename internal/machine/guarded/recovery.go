@@ -77,7 +77,7 @@ func (m *Machine) request(now core.Now, key core.GuardedKey, step *core.GuardedS
 	if !slices.Contains(r.nodes, m.config.Self) {
 		r.nodes = append(r.nodes, m.config.Self)
 	}
-	m.start(&r.ticket, r)
+	m.start(r)
 	r.send(now, out)
 }
 

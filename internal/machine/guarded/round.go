@@ -168,7 +168,8 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
-	if r.selectWaiting(now, out); len(r.waiting) == 0 {
+	r.selectWaiting(now, out)
+	if len(r.waiting) == 0 {
 		m.end(&r.ticket)
 		delete(m.rounds, string(r.key.Data()))
 		return
@@ -194,8 +195,10 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		}
 		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
 		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
+		hasRecord := r.exists || own.promised != 0
 		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
-			return p.done != nil || p.Step.CleansUp() || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
+			addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists())
+			return p.done != nil || p.Step.CleansUp() || addsNothing
 		})
 	}
 	r.ask(now, question, len(own.state), out)
@@ -231,7 +234,7 @@ func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 
 func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.Out) {
 	m := r.m
-	m.start(&r.ticket, r)
+	m.start(r)
 	m.wakeAt(&r.ticket, now.Mono+m.ask(now, &r.ticket, &r.poll, m.view.Guard.Live, question, bytes, r.tries, out))
 	r.settle(now, out)
 }
@@ -248,12 +251,14 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		if r.step == accepting {
 			return // it answers another question
 		}
-		if r.take(v, a.Granted, a.Disk, a.Promised); !a.Granted {
+		r.take(v, a.Granted, a.Disk, a.Promised)
+		if !a.Granted {
 			break
 		}
 		v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, headOf(a.State).began, a.Lived
 		if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
-			r.found, r.next, r.exists = a, headOf(a.State), r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
+			r.found, r.next = a, headOf(a.State)
+			r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
 		}
 	case *core.Accepted:
 		if r.step == reading || r.step == preparing {
@@ -499,7 +504,7 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 		return
 	}
 	r.step = pausing
-	r.m.start(&r.ticket, r)
+	r.m.start(r)
 	r.m.wakeAt(&r.ticket, now.Mono+time.Duration(r.m.rng.Int64N(int64(limit))))
 }
 

@@ -25,7 +25,8 @@ type ticket struct {
 func (t *ticket) current() *ticket { return t }
 
 // start gives a task a new ticket, so that answers to its earlier questions do not reach it.
-func (m *Machine) start(t *ticket, of task) {
+func (m *Machine) start(of task) {
+	t := of.current()
 	m.end(t)
 	t.id = m.sender.NewWideID()
 	invariant.Check(m.tasks[t.id] == nil, "no two tasks share a ticket")

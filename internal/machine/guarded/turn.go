@@ -74,7 +74,7 @@ func (m *Machine) noteOutcome(now core.Now, p *proposal) {
 	case t == nil:
 		t = &turn{m: m, key: string(p.Key.Data())}
 		m.turns[t.key] = t
-		m.start(&t.ticket, t)
+		m.start(t)
 		m.wakeAt(&t.ticket, now.Mono+maxTurn)
 	case t.losses != 0 && p.losses() == t.losses+1 && p.arrived > t.lost:
 		t.until = now.Mono + min(2*(p.arrived-t.lost)+turnSlack, maxTurn)

@@ -279,12 +279,7 @@ func (q *pusher) isStored(x *peercall.Request) bool {
 // hasWriteQuorums reports whether W owners in each live layout have acknowledged a request.
 func (q *pusher) hasWriteQuorums(x *peercall.Request) bool {
 	return !slices.ContainsFunc(q.view.Layouts.Live, func(l *ring.Layout) bool {
-		stored := 0
-		for _, t := range x.Targets {
-			if t.Acked && l.Owns(t.Node, x.Partition) {
-				stored++
-			}
-		}
-		return stored < l.WriteQuorum(q.config.W)
+		hasStored := func(t peercall.Target) bool { return t.Acked && l.Owns(t.Node, x.Partition) }
+		return countFunc(x.Targets, hasStored) < l.WriteQuorum(q.config.W)
 	})
 }
