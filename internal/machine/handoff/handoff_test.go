@@ -617,9 +617,9 @@ func TestPushesAreRepeated(t *testing.T) {
 // TestGenerationsWrap checks that an answer finds its request, and no earlier one, even if the
 // number of the request has more bits than a request ID can store.
 func TestGenerationsWrap(t *testing.T) {
-	for _, serial := range []uint32{7, 1<<28 - 2, 1<<28 - 1, 1<<32 - 2, 1<<32 - 1} {
+	for _, serial := range []uint64{7, 1<<28 - 2, 1<<28 - 1, 1<<32 - 2, 1<<32 - 1} {
 		f := newFallback(t)
-		f.sweeper.serial = serial - 1
+		f.sweeper.Serial = serial - 1
 		earlier := f.sweeper.newID()
 		f.storeHint(f.key(1), setOf("a", "1"), "b")
 		f.advance(0)

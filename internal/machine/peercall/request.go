@@ -17,13 +17,13 @@ type Sender struct {
 	Machine core.Machine
 	Shard   int
 	Start   uint64 // the random number of this start of the process
-	serial  uint64
+	Serial  uint64 // the latest result of NextSerial
 }
 
 // NextSerial returns a number that is higher than all earlier ones.
 func (s *Sender) NextSerial() uint64 {
-	s.serial++
-	return s.serial
+	s.Serial++
+	return s.Serial
 }
 
 // NewID returns a request ID with this slot. IDs repeat after 2^28 requests, long after their answers have expired.
