@@ -8,7 +8,7 @@
 //	sliceQueue  stores the slices of pulls and restores (ingest.go, restore.go)
 //
 // Each job that calls peers has a sender, whose request IDs name the job. Pushes, hints and large sets wait for
-// their answers in an inflight, which has the loop for timeouts and retries (sender.go). A Handoff has no goroutines,
+// their answers in an inflight, which adds windows to a peercall.Table (sender.go). A Handoff has no goroutines,
 // locks, clock or IO: its methods take the time, and append effects to a core.Out. README.md has the safety rules.
 //
 // # Hints
