@@ -45,7 +45,7 @@ const (
 	// The TTLs of sessions. No round takes as long as the second one.
 	shortSession, longSession = time.Second, 24 * time.Hour
 	// executedOnce is less than the peer timeout. A slower write may have been forwarded to two owners, and the second copy can
-	// arrive after a later delete (docs/design.md, "No write starts after its answer"). So nothing follows such a write.
+	// arrive after a later delete (docs/guarantees.md, "Deleted values stay deleted"). So nothing follows such a write.
 	executedOnce = 200 * time.Millisecond
 )
 

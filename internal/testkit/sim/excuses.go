@@ -42,9 +42,9 @@ const (
 
 // excuseTerms describes an excuse.
 type excuseTerms struct {
-	name           string
-	what, when     string // to which it is confined
-	page, sentence string // where the manual tells users of it, without the targets of links
+	name       string
+	what, when string // to which it is confined
+	sentence   string // how docs/guarantees.md tells users of it, without the targets of links
 }
 
 // excuses returns the table of all excuses.
@@ -52,107 +52,107 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 	return [...]excuseTerms{
 		executedTwice: {
 			"executed-twice", "a write that two nodes have executed", "until a write has seen both copies",
-			"design.md", "If a write and its retry were executed on two sides of a network partition, the copy from the other side can arrive later as a sibling, even after a delete.",
+			"If a write and its retry were executed on two sides of a network partition, the copy from the other side can arrive later as a sibling, even after a delete.",
 		},
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
-			"design.md", "If a client of these protocols stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
+			"If a client of HTTP, Redis or unary gRPC calls stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
 		},
 		partOfLargeKey: {
 			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier",
-			"upgrade.md", "An owner that has missed a change of such a large key can show later changes without an earlier change until its replica is repaired.",
+			"An owner that has missed a change of such a large key can show later changes without an earlier change until its replica is repaired.",
 		},
 		evicted: {
 			"evicted", "expired content", "once a write or a nearly full node has evicted it",
-			"design.md", "Evicted content does not come back when the extension arrives.",
+			"Evicted content does not come back when the extension arrives.",
 		},
 		ttlOfOldRelease: {
 			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.4 or earlier",
-			"upgrade.md", "Counters, sets and maps that were written before that agreement can lose content in these ways until they have expired or are deleted.",
+			"Counters, sets and maps that were written before that agreement can lose content in these ways until they have expired or are deleted.",
 		},
 		allDisksLost: {
 			"all-disks-lost", "a write", "once no disk has it",
-			"design.md", "The value is lost if all nodes that stored it lose their disks before they copy it.",
+			"The value is lost if all nodes that stored it lose their disks before they copy it.",
 		},
 		recentCopy: {
 			"recent-copy", "a write that a restored disk lacks, or that its layout has placed", "until all owners have it again, or the node has its newest layout again",
-			"design.md", "After a node has started from a snapshot of its disk, a strict read can miss the writes that the snapshot lacks, and those that the node accepts by the snapshot's layout, until all owners have them.",
+			"After a node has started from a snapshot of its disk, a strict read can miss the writes that the snapshot lacks, and those that the node accepts by the snapshot's layout, until all owners have them.",
 		},
 		oldDisk: {
 			"old-disk", "reads, and writes that are set aside", "while a node runs on an old disk that its clock or another old disk has passed",
-			"design.md", "Until such a node reaches a node with a current disk, it may show deleted values, and the writes that it accepts may end up only in the folder that it sets aside.",
+			"Until such a node reaches a node with a current disk, it may show deleted values, and the writes that it accepts may end up only in the folder that it sets aside.",
 		},
 		smallQuorumMoved: {
 			"small-quorum-moved", "strict requests below the configured R or W", "once reads have moved to another layout",
-			"design.md", "Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
+			"Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
 		},
 		unfinishedRestore: {
 			"unfinished-restore", "keys of an interrupted restore", "in runs without anti-entropy",
-			"design.md", "If you turn anti-entropy off, replicas can stay different, for example after an interrupted restore.",
+			"If you turn anti-entropy off, replicas can stay different, for example after an interrupted restore.",
 		},
 		clocksDiffer: {
 			"clocks-differ", "keys with a TTL", "within 10 s of the expiry, once a clock has jumped",
-			"runbook.md", "Clocks decide when values expire, so a value can expire up to 10 s early or late.",
+			"Clocks decide when values expire, so a value can expire up to 10 s early or late.",
 		},
 		readerClock: {
 			"reader-clock", "one read", "at a node that has not noticed its wrong clock, or in a list",
-			"runbook.md", "Until the node notices that its clock is wrong, its reads use that clock to decide what has expired. Its key lists and backups use the wrong clock even after it has noticed.",
+			"Until the node notices that its clock is wrong, its reads use that clock to decide what has expired. Its key lists and backups use the wrong clock even after it has noticed.",
 		},
 		writerClock: {
 			"writer-clock", "a key with a TTL", "once a node has changed it that could not compare its wrong clock",
-			"runbook.md", "A node that reaches no peer in these 10 s stays writable, and its writes set and apply TTLs by its own clock, even if that clock is wrong.",
+			"A node that reaches no peer in these 10 s stays writable, and its writes set and apply TTLs by its own clock, even if that clock is wrong.",
 		},
 		guardedOfOldRelease: {
 			"guarded-of-old-release", "guarded values with a TTL", "if they were written with the format of release 0.3",
-			"upgrade.md", "Values that were written under 0.3, or while a downgrade to 0.3 was still possible, expire by the wall clocks.",
+			"Values that were written under 0.3, or while a downgrade to 0.3 was still possible, expire by the wall clocks.",
 		},
 		voteOfOldRelease: {
 			"vote-of-old-release", "a restored disk that votes", "if it was copied with the format of release 0.3",
-			"upgrade.md", "While a downgrade to 0.3 is still possible, the cluster may not detect a node that starts from a recent copy of its disk. That node can vote on guarded keys although it has forgotten some of its earlier votes.",
+			"While a downgrade to 0.3 is still possible, the cluster may not detect a node that starts from a recent copy of its disk. That node can vote on guarded keys although it has forgotten some of its earlier votes.",
 		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
-			"guarded.md", "After an operator has accepted the loss, the key may have an older value.",
+			"After an operator has accepted the loss, the key may have an older value.",
 		},
 		unnoticedCopy: {
 			"unnoticed-copy", "the guarded keys in use; their histories end", "when a restored disk votes",
-			"guarded.md", "Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
+			"Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
 		sessionStale: {
 			"session-stale", "a read with a context", "while a member does not work",
-			"design.md", "If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
+			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
 		},
 		keptTables: {
 			"kept-tables", "a read with a context", "while a node keeps damaged tables of its partition",
-			"design.md", "If a version that the client has seen may exist only in the kept tables, the read fails with `stale`.",
+			"If a version that the client has seen may exist only in the kept tables, the read fails with `stale`.",
 		},
 		tooFewFilled: {
 			"too-few-filled", "a strict request", "while too few of its working owners are filled",
-			"design.md", "A strict read fails unless min(R, N−W+1) of its R answers come from filled owners.",
+			"A strict read fails unless min(R, N−W+1) of its R answers come from filled owners.",
 		},
 		incrementUnknown: {
 			"increment-unknown", "an increment or a transaction", "if it was forwarded to a node that is down",
-			"design.md", "An increment or a transaction fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
+			"An increment or a transaction fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
 		},
 		twoLayouts: {
 			"two-layouts", "a sloppy write with two failed owners", "during a layout change",
-			"design.md", "During a layout change, a write needs W acknowledgements in the old layout and W in the new layout. A fallback acts for only one owner, so the write can need more than W nodes.",
+			"During a layout change, a write needs W acknowledgements in the old layout and W in the new layout. A fallback acts for only one owner, so the write can need more than W nodes.",
 		},
 		clockRefusal: {
 			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 15 s after",
-			"runbook.md", "A node whose clock is more than 10 s off answers `wrong_clock` to requests that depend on a TTL, and strict writes through that node can fail.",
+			"A node whose clock is more than 10 s off answers `wrong_clock` to requests that depend on a TTL, and strict writes through that node can fail.",
 		},
 		clockUncompared: {
 			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start, a pause or a jump of a clock",
-			"runbook.md", "After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
+			"After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
 		},
 		olderMember: {
 			"older-member", "a request that needs a newer format", "while a member may have an earlier release",
-			"upgrade.md", "During an upgrade, new operations fail with `unsupported` until all members know them, including members that are down.",
+			"During an upgrade, new operations fail with `unsupported` until all members know them, including members that are down.",
 		},
 		formatVote: {
 			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
-			"design.md", "Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new format of messages after an upgrade.",
+			"Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new format of messages after an upgrade.",
 		},
 	}
 }

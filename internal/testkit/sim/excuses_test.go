@@ -13,18 +13,19 @@ import (
 
 // TestManualTellsOfEachExcuse fails if the checkers accept something that the manual does not tell users.
 func TestManualTellsOfEachExcuse(t *testing.T) {
+	page := plainText(t, "../../../docs/guarantees.md")
 	for e, terms := range excuses() {
-		if slices.Contains([]string{terms.name, terms.what, terms.when, terms.page, terms.sentence}, "") {
+		if slices.Contains([]string{terms.name, terms.what, terms.when, terms.sentence}, "") {
 			t.Errorf("excuse %d is incomplete: %+v", e, terms)
-		} else if !strings.Contains(plainText(t, "../../../docs/"+terms.page), terms.sentence) {
-			t.Errorf("docs/%s lacks the sentence of the excuse %s: %s", terms.page, terms.name, terms.sentence)
+		} else if !strings.Contains(page, terms.sentence) {
+			t.Errorf("docs/guarantees.md lacks the sentence of the excuse %s: %s", terms.name, terms.sentence)
 		}
 	}
 }
 
 // TestModelQuotesTheManual fails if a rule of package usermodel quotes a sentence that the manual does not have.
 func TestModelQuotesTheManual(t *testing.T) {
-	manual := plainText(t, "../../../docs/types.md") + plainText(t, "../../../docs/design.md")
+	manual := plainText(t, "../../../docs/guarantees.md") + plainText(t, "../../../docs/types.md") + plainText(t, "../../../docs/design.md")
 	for _, file := range []string{"gone.go", "there.go"} {
 		for i, quote := range strings.Split(plainText(t, "../usermodel/"+file), `"`) {
 			if i%2 == 1 && strings.Contains(quote, " ") && !strings.Contains(manual, strings.TrimSuffix(quote, ".")) {
