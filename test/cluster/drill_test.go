@@ -31,7 +31,9 @@ const (
 func TestDrill(t *testing.T) {
 	d := &drill{datacentres: newDatacentres(t)}
 	eu, us := d.nodes[:3], d.nodes[3:]
-	lost, decommission := runbookCommands(t, "A lost datacentre", 3), runbookCommands(t, "Decommission a datacentre", 2)
+	commands := runbookCommands(t, "Remove a datacentre", 4)
+	drain, status, remove, rebuild := commands[0], commands[1], commands[2], commands[3]
+	forEU := strings.NewReplacer("--datacentre us", "--datacentre eu")
 	d.startShoppers()
 	d.cutAndHeal()
 	items := d.acknowledged()
@@ -42,21 +44,21 @@ func TestDrill(t *testing.T) {
 	d.shopFor(time.Second)
 	d.takeDown(us, (*process).kill, eu[0])
 	d.link.broken.Store(false)
-	d.excuseLag(eu[0], lost[0])
-	eu[0].run(".", lost[1])
+	d.excuseLag(eu[0], status)
+	eu[0].run(".", remove)
 	d.check("without us", d.acknowledged(), eu[0])
 
 	for i := 3; i < 6; i++ {
 		d.dirs[i] = t.TempDir()
 		d.serve(i, "--request-timeout", patientRequest.String(), "--datacentre", "us")
 	}
-	eu[0].run(".", lost[2])
+	eu[0].run(".", rebuild)
 	d.open(d.nodes)
 	d.shopFor(time.Second)
 
-	t.Log(eu[1].run(".", decommission[0]))
+	t.Log(eu[1].run(".", forEU.Replace(drain)))
 	d.takeDown(eu, (*process).stop, us[0])
-	us[0].run(".", decommission[1])
+	us[0].run(".", forEU.Replace(remove))
 	d.check("without eu", d.acknowledged(), us...)
 }
 
