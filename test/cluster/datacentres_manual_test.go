@@ -109,7 +109,7 @@ func TestDatacentresManual(t *testing.T) {
 		status := eu[0].run(t.TempDir(), "dynamo status")
 		return unless(strings.Contains(status, " for datacentre us\n") && strings.Contains(status, "no node in datacentre us answers"), "dynamo status prints %s", status)
 	})
-	manual.run("Remove a datacentre", 1, eu[0])
+	eu[0].run(t.TempDir(), "dynamo remove --datacentre us --force --wait")
 	if out := eu[0].run(t.TempDir(), "dynamo layout"); strings.Contains(out, "us ") || !strings.Contains(out, "ap ") {
 		t.Errorf("without us, dynamo layout prints\n%s", out)
 	}
