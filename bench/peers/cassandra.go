@@ -18,8 +18,7 @@ import (
 // logback.xml.
 type cassandra struct {
 	processes
-	commitLog string // the settings for its syncs
-	session   *gocql.Session
+	session *gocql.Session
 }
 
 const cassandraConfig = `cluster_name: bench
@@ -40,6 +39,7 @@ commitlog_directory: %[2]s/commitlog
 hints_directory: %[2]s/hints
 saved_caches_directory: %[2]s/saved
 cdc_raw_directory: %[2]s/cdc
+commitlog_sync: batch
 auto_bootstrap: false
 disk_failure_policy: stop
 commit_failure_policy: stop
@@ -71,7 +71,7 @@ func (c *cassandra) start(dir string, _ int) error {
 	err := eachServer(dir, func(i int, own string) error {
 		host := "127.0.0." + strconv.Itoa(i+1) // the nodes use the same ports
 		file := filepath.Join(own, "cassandra.yaml")
-		if err := os.WriteFile(file, fmt.Appendf(nil, cassandraConfig+c.commitLog, host, own), 0o644); err != nil {
+		if err := os.WriteFile(file, fmt.Appendf(nil, cassandraConfig, host, own), 0o644); err != nil {
 			return err
 		}
 		if err := c.run(dir, "java", javaArgs(home, own, file, i)...); err != nil {

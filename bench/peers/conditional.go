@@ -165,7 +165,7 @@ func (c *command) chooseConditional() ([]string, error) {
 	names, err := installedStores(c.stores)
 	for _, name := range names {
 		if newConditional(name) == nil {
-			return nil, fmt.Errorf("-conditional cannot measure %s; it measures dynamo-pebble, dynamo-lss, etcd and etcd37", name)
+			return nil, fmt.Errorf("-conditional cannot measure %s; it measures dynamo-pebble, dynamo-lss and etcd", name)
 		}
 	}
 	return names, err
@@ -179,9 +179,7 @@ func newConditional(name string) conditionalStore {
 			return &guarded{dynamo: *s}
 		}
 	case *etcd:
-		if !s.leader { // its client knows only the member that is killed
-			return s
-		}
+		return s
 	}
 	return nil
 }

@@ -4,23 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 )
 
-// etcd is a cluster of three etcd members, which sync each write. The operation get is
-// linearizable; sget reads the copy of one member.
+// etcd is a cluster of three etcd members, which sync each write. A get is linearizable.
 type etcd struct {
 	processes
-	module bool     // run the Go module in processes of this program instead of the program etcd
-	leader bool     // send all requests to the leader
 	addrs  []string // for clients
 	client *clientv3.Client
 }
@@ -36,9 +31,6 @@ func etcdMembers(addrs []string) string {
 }
 
 func (e *etcd) installed() error {
-	if e.module {
-		return nil
-	}
 	return findProgram("etcd", "etcd-server")
 }
 
@@ -51,33 +43,20 @@ func (e *etcd) start(dir string, _ int) error {
 	if err != nil {
 		return err
 	}
-	if addrs = slices.Concat(addrs, advertised); e.module {
-		err = e.runSelf(dir, "etcd37", "", addrs)
-	} else {
-		err = e.runPrograms(dir, addrs)
-	}
-	if err != nil {
+	if err := e.runPrograms(dir, slices.Concat(addrs, advertised)); err != nil {
 		return err
 	}
 	e.addrs = addrs[:3]
 	if err := e.connect(e.addrs); err != nil {
 		return err
 	}
-	leader := 0
-	err = retry(30*time.Second, func(ctx context.Context) error {
-		if leader, err = e.findLeader(ctx); err != nil {
+	return retry(30*time.Second, func(ctx context.Context) error {
+		if _, err := e.findLeader(ctx); err != nil {
 			return err
 		}
 		_, err := e.client.Put(ctx, "ready", "1")
 		return err
 	})
-	if err != nil || !e.leader {
-		return err
-	}
-	if err := e.client.Close(); err != nil {
-		return err
-	}
-	return e.connect([]string{e.addrs[leader]})
 }
 
 func (e *etcd) runPrograms(dir string, addrs []string) error {
@@ -119,7 +98,6 @@ func (e *etcd) findLeader(ctx context.Context) (int, error) {
 	return leader, nil
 }
 
-func (e *etcd) ops() []string     { return []string{"put", "get", "sget"} }
 func (e *etcd) caller(int) caller { return e }
 
 func (e *etcd) do(ctx context.Context, op, key string, value []byte) (int, error) {
@@ -130,11 +108,7 @@ func (e *etcd) do(ctx context.Context, op, key string, value []byte) (int, error
 	case "change":
 		return 0, e.change(ctx, key, value)
 	}
-	var options []clientv3.OpOption
-	if op == "sget" {
-		options = append(options, clientv3.WithSerializable())
-	}
-	r, err := e.client.Get(ctx, key, options...)
+	r, err := e.client.Get(ctx, key)
 	if err != nil {
 		return 0, err
 	}
@@ -229,16 +203,5 @@ func (e *etcd) hold(ctx context.Context, key string, renewed func()) error {
 		_, err = e.client.KeepAliveOnce(try, lease.ID)
 		cancel()
 	}
-	return err
-}
-
-func serveEtcd(s config) error {
-	c := embed.NewConfig()
-	c.Name, c.Dir, c.LogLevel = fmt.Sprint("n", s.id), s.dir, "error"
-	clients, members := []url.URL{{Scheme: "http", Host: s.addrs[s.id]}}, []url.URL{{Scheme: "http", Host: s.addrs[3+s.id]}}
-	c.ListenClientUrls, c.AdvertiseClientUrls = clients, clients
-	c.ListenPeerUrls, c.AdvertisePeerUrls = members, []url.URL{{Scheme: "http", Host: s.addrs[6+s.id]}}
-	c.InitialCluster = etcdMembers(s.addrs)
-	_, err := embed.StartEtcd(c)
 	return err
 }

@@ -113,9 +113,6 @@ func (c *command) applyJobDefaults() (err error) {
 	if !isGiven("keys") {
 		c.keys = 100_000
 	}
-	if !isGiven("many-keys") {
-		c.manyKeys = 400_000
-	}
 	if !isGiven("quiet") {
 		c.quiet = 100
 	}

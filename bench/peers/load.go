@@ -32,8 +32,7 @@ type figures struct {
 	Client  float64   `json:"cpu_us_client"`
 	IRQ     float64   `json:"irq_us"` // CPU time of interrupts for each operation; no process is charged for it
 	Memory  []float64 `json:"memory_mib"`
-	IdleKiB float64   `json:"idle_kib,omitempty"` // memory of the server for each idle connection
-	Others  float64   `json:"others_percent"`     // share of the CPU time that other processes and the host used
+	Others  float64   `json:"others_percent"` // share of the CPU time that other processes and the host used
 }
 
 // load is the load on a store.
@@ -46,7 +45,6 @@ type load struct {
 	keys    int
 	warm    time.Duration // load before each phase that is not measured
 	phase   time.Duration
-	rate    float64 // operations a second of all callers; 0: each begins its next one at once
 }
 
 const (
@@ -121,12 +119,6 @@ func (l load) measure(name string, each func(figures)) error {
 
 // measurePhase lets n callers do an operation.
 func (l load) measurePhase(s store, callers []caller, n int, op string) (figures, error) {
-	switch op {
-	case opPaced:
-		return l.measurePaced(s, callers, n)
-	case opBesideIdle:
-		return l.measureBesideIdle(s, callers[:n])
-	}
 	f, err := l.timed(s, l.loadOf(callers[:n], op, 0))
 	f.Op, f.Size, f.Callers = op, l.size, n
 	return f, err
@@ -140,7 +132,7 @@ func (l load) complete(o bench.Options, callers int) bench.Options {
 
 // loadOf returns a load in which each caller does an operation on random keys. stored keys exist before its fill.
 func (l load) loadOf(callers []caller, op string, stored int) *bench.Load {
-	reads := op == "get" || op == "sget"
+	reads := op == "get"
 	o := bench.Options{Stored: uint64(stored), ValueBytes: l.size, JSON: l.json && !reads}
 	return bench.NewFunc(func(ctx context.Context, i int, key string, value []byte) error {
 		n, err := callers[i].do(ctx, op, key, value)
@@ -200,7 +192,7 @@ func settle(s store) error {
 // timed runs a load for the warm-up and for a phase. It measures the CPU time of the processes and of the machine in the phase.
 func (l load) timed(s store, run *bench.Load) (f figures, err error) {
 	if l.warm > 0 {
-		if _, err := run.Run(context.Background(), bench.Plan{Duration: l.warm, Rate: l.rate}); err != nil {
+		if _, err := run.Run(context.Background(), bench.Plan{Duration: l.warm}); err != nil {
 			return f, err
 		}
 	}
@@ -209,7 +201,7 @@ func (l load) timed(s store, run *bench.Load) (f figures, err error) {
 	if err != nil {
 		return f, err
 	}
-	r, err := run.Run(context.Background(), bench.Plan{Duration: l.phase, Rate: l.rate})
+	r, err := run.Run(context.Background(), bench.Plan{Duration: l.phase})
 	if err != nil {
 		return f, err
 	}

@@ -4,7 +4,6 @@
 //	peer-bench -out results.jsonl
 //	peer-bench -stores redis -callers 16 -rounds 1
 //	peer-bench -jobs
-//	peer-bench -goals
 //	peer-bench -conditional
 //	peer-bench -renewals
 //	peer-bench -volume 1000000,10000000
@@ -41,12 +40,12 @@ type command struct {
 	rounds         int
 	out            string
 	table          string
+	chart          string
 	quiet          float64
 	disk           bool
 	list           bool
 	conditional    bool
 	onlyRenewals   bool
-	goals          bool
 	volume         string
 	manyKeys       int
 	rows, watchers int
@@ -63,9 +62,9 @@ type command struct {
 
 func main() {
 	var c command
-	flag.StringVar(&c.stores, "stores", "quorum,redis,redis-aof,nats-sync,etcd,dynamo-memory,dynamo-pebble", "stores to measure, in this order, separated by commas")
+	flag.StringVar(&c.stores, "stores", "redis,redis-waitaof,nats-sync,etcd,dynamo-redis,dynamo-memory,dynamo-pebble", "stores to measure, in this order, separated by commas")
 	flag.StringVar(&c.sizes, "size", "100", "bytes in a value; several sizes are separated by commas")
-	flag.StringVar(&c.counts, "callers", "1,8,64", "number of concurrent callers; several numbers are separated by commas")
+	flag.StringVar(&c.counts, "callers", "1,64", "number of concurrent callers; several numbers are separated by commas")
 	flag.StringVar(&c.ops, "op", "put,get", "operations, separated by commas; empty for all operations of a store")
 	flag.IntVar(&c.rounds, "rounds", 3, "number of times that each store is started and measured")
 	flag.Float64Var(&c.seconds, "seconds", 4, "length of a phase in seconds")
@@ -85,8 +84,8 @@ func main() {
 	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs: compare only these builds of dynamo, separated by commas, in short turns")
 	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
 	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
-	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
-	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
+	flag.IntVar(&c.manyKeys, "many-keys", 400_000, "with -jobs: number of sessions for the parts costs and refill")
+	flag.StringVar(&c.chart, "chart", "", "with -jobs: draw the rates of 64 callers beside those of Redis into this SVG file")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
 	flag.IntVar(&c.rows, "rows", 0, "measure ranges and writes with so many rows of 200 bytes, beside ordinary keys")
 	flag.StringVar(&c.keyFile, "encryption-key-file", "", "with -rows: encrypt the disks with the key in this file")
@@ -95,7 +94,6 @@ func main() {
 	flag.StringVar(&c.serve, "serve", "", "internal: run a server of this store")
 	flag.IntVar(&c.server.id, "id", 0, "internal")
 	flag.StringVar(&c.addrs, "addrs", "", "internal")
-	flag.StringVar(&c.server.variant, "variant", "", "internal")
 	flag.Parse()
 	if err := c.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "peer-bench:", err)
@@ -137,7 +135,7 @@ func (c *command) run() error {
 	if c.jobs {
 		return c.measureJobs()
 	}
-	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "in-turns", "tls", "beside-rate"); err != nil {
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "in-turns", "tls", "beside-rate", "many-keys", "chart"); err != nil {
 		return err
 	}
 	if c.conditional || c.onlyRenewals {
@@ -152,20 +150,16 @@ func (c *command) run() error {
 	if c.watchers > 0 {
 		return c.measureWatchers()
 	}
-	if c.goals {
-		return c.recording(c.measureGoals)
-	}
 	return c.recording(c.measureAll)
 }
 
 // runServer runs a server until a signal ends this process.
 func (c *command) runServer() error {
-	serve := map[string]func(config) error{"etcd37": serveEtcd, "nats": serveNATS, "quorum": serveQuorum}[c.serve]
-	if serve == nil {
+	if c.serve != "nats" {
 		return fmt.Errorf("unknown server %q", c.serve)
 	}
 	c.server.dir, c.server.addrs = c.dir, strings.Split(c.addrs, ",")
-	if err := serve(c.server); err != nil {
+	if err := serveNATS(c.server); err != nil {
 		return err
 	}
 	select {}
@@ -241,27 +235,16 @@ func (c *command) print(all rounds) error {
 	fmt.Fprintf(&out, "Measured on %s.\n\n", machineName())
 	if c.jobs {
 		fmt.Fprintln(&out, all.compareJobs())
-	} else {
-		c.writeComparisons(&out, all)
 	}
 	all.writeMedians(&out)
-	_, err := os.Stdout.WriteString(out.String())
-	return err
-}
-
-// writeComparisons prints a table for each size of values.
-func (c *command) writeComparisons(out *strings.Builder, all rounds) {
-	sizes := map[int]bool{}
-	for p := range all {
-		sizes[p.size] = true
+	if _, err := os.Stdout.WriteString(out.String()); err != nil || c.chart == "" {
+		return err
 	}
-	for _, size := range slices.Sorted(maps.Keys(sizes)) {
-		table := all.compare(size)
-		if c.goals {
-			table = all.compareWithGoals(size)
-		}
-		fmt.Fprintf(out, "Values of %d bytes:\n\n%s\n", size, table)
+	image, err := all.drawJobs()
+	if err != nil {
+		return err
 	}
+	return os.WriteFile(c.chart, image, 0o644)
 }
 
 // isGiven reports whether the command line has a flag.

@@ -12,10 +12,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// natsStore is a JetStream bucket with three replicas. Any replica answers a get.
+// natsStore is a JetStream bucket with three replicas, which sync each write. Any replica answers a get.
 type natsStore struct {
 	processes
-	variant string // "sync" syncs each write, "mem" uses no files
 	buckets []jetstream.KeyValue
 }
 
@@ -24,7 +23,7 @@ func (s *natsStore) start(dir string, _ int) error {
 	if err != nil {
 		return err
 	}
-	if err := s.runSelf(dir, "nats", s.variant, addrs); err != nil {
+	if err := s.runSelf(dir, "nats", addrs); err != nil {
 		return err
 	}
 	for _, addr := range addrs[:3] { // the callers share one connection to each server
@@ -46,9 +45,6 @@ func (s *natsStore) connect(ctx context.Context, addr string) error {
 		return err
 	}
 	config := jetstream.KeyValueConfig{Bucket: "bench", Replicas: 3, Storage: jetstream.FileStorage}
-	if s.variant == "mem" {
-		config.Storage = jetstream.MemoryStorage
-	}
 	bucket, err := stream.CreateOrUpdateKeyValue(ctx, config)
 	if err != nil {
 		c.Close()
@@ -77,7 +73,7 @@ func (c natsCaller) do(ctx context.Context, op, key string, value []byte) (int, 
 func serveNATS(s config) error {
 	o := &server.Options{
 		ServerName: "n" + strconv.Itoa(s.id), JetStream: true, StoreDir: s.dir,
-		NoLog: true, NoSigs: true, SyncAlways: s.variant == "sync",
+		NoLog: true, NoSigs: true, SyncAlways: true,
 	}
 	clients, members := netip.MustParseAddrPort(s.addrs[s.id]), netip.MustParseAddrPort(s.addrs[3+s.id]) // from freeAddrs
 	o.Host, o.Port = clients.Addr().String(), int(clients.Port())

@@ -81,13 +81,13 @@ func (p *processes) runAgain(i int) error {
 }
 
 // runSelf starts this program three times, as the servers of a store.
-func (p *processes) runSelf(dir, name, variant string, addrs []string) error {
+func (p *processes) runSelf(dir, name string, addrs []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	return eachServer(dir, func(i int, own string) error {
-		return p.run(dir, self, "-serve", name, "-id", strconv.Itoa(i), "-addrs", strings.Join(addrs, ","), "-dir", own, "-variant", variant)
+		return p.run(dir, self, "-serve", name, "-id", strconv.Itoa(i), "-addrs", strings.Join(addrs, ","), "-dir", own)
 	})
 }
 

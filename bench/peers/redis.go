@@ -8,7 +8,6 @@ import (
 	"net"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -42,33 +41,15 @@ func (s *redisProtocol) start(dir string, callers int) error {
 	return nil
 }
 
-func (s *redisProtocol) firstAddr() string { return s.cluster.Addrs()[0] }
-
-func (s *redisProtocol) ops() []string {
-	return []string{"put", "get", "incr", "hset", "getset", "put-del"}
-}
-
 func (s *redisProtocol) caller(i int) caller { return redisCaller{s.nodes[i%len(s.nodes)]} }
 
 // redisCaller uses one node.
 type redisCaller struct{ client *redis.Client }
 
 func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int, error) {
-	switch op {
-	case "get":
+	if op == "get" {
 		b, err := c.client.Get(ctx, key).Bytes()
 		return len(b), err
-	case "incr":
-		return 0, c.client.Incr(ctx, "count-"+key).Err()
-	case "hset":
-		return 0, c.client.HSet(ctx, "map-"+key, "field", value).Err()
-	case "getset":
-		return 0, c.client.Do(ctx, "getset", key, value).Err()
-	case "put-del": // a delete of a missing key writes nothing
-		if err := c.client.Set(ctx, "short-"+key, value, 0).Err(); err != nil {
-			return 0, err
-		}
-		return 0, c.client.Del(ctx, "short-"+key).Err()
 	}
 	return 0, c.client.Set(ctx, key, value, 0).Err()
 }
@@ -156,7 +137,6 @@ func (s *redisStore) start(dir string, callers int) error {
 	err = eachServer(dir, func(i int, own string) error {
 		_, port, _ := strings.Cut(addrs[i], ":")
 		args := append(s.access.redisFlags(port), "--bind", host, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0")
-		args = append(args, "--maxclients", strconv.Itoa(2*idleConnections))
 		if s.synced {
 			args = append(args, "--appendonly", "yes", "--appendfsync", "always")
 		}

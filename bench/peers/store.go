@@ -31,25 +31,16 @@ type caller interface {
 // stores returns a new store of each kind, by its name.
 func stores() map[string]store {
 	return map[string]store{
-		"cassandra":       &cassandra{commitLog: "commitlog_sync: periodic\ncommitlog_sync_period: 10000ms\n"}, // its default
-		"cassandra-sync":  &cassandra{commitLog: "commitlog_sync: batch\n"},
-		"dynamo-lss":      &dynamo{engine: "lss"},
-		"dynamo-memory":   &dynamo{engine: "memory"},
-		"dynamo-pebble":   &dynamo{engine: "pebble"},
-		"dynamo-redis":    &redisProtocol{dynamo: dynamo{engine: "memory"}},
-		"dynamo-redis-r1": &redisProtocol{dynamo: dynamo{engine: "memory", flags: []string{"--r", "1"}}},
-		"etcd":            &etcd{},
-		"etcd-leader":     &etcd{leader: true},
-		"etcd37":          &etcd{module: true},
-		"etcd37-leader":   &etcd{module: true, leader: true},
-		"nats":            &natsStore{},
-		"nats-mem":        &natsStore{variant: "mem"},
-		"nats-sync":       &natsStore{variant: "sync"},
-		"quorum":          &quorum{},
-		"quorum-sync":     &quorum{variant: "sync"},
-		"redis":           &redisStore{},
-		"redis-aof":       &redisStore{synced: true},
-		"redis-waitaof":   &redisStore{synced: true, onDisks: true},
+		"cassandra-sync": &cassandra{},
+		"dynamo-lss":     &dynamo{engine: "lss"},
+		"dynamo-memory":  &dynamo{engine: "memory"},
+		"dynamo-pebble":  &dynamo{engine: "pebble"},
+		"dynamo-redis":   &redisProtocol{dynamo: dynamo{engine: "memory"}},
+		"etcd":           &etcd{},
+		"nats-sync":      &natsStore{},
+		"redis":          &redisStore{},
+		"redis-aof":      &redisStore{synced: true},
+		"redis-waitaof":  &redisStore{synced: true, onDisks: true},
 	}
 }
 
@@ -75,8 +66,7 @@ func installedStores(list string) (names []string, err error) {
 
 // config is the configuration of a server process of this program: see processes.runSelf.
 type config struct {
-	id      int
-	addrs   []string
-	dir     string
-	variant string
+	id    int
+	addrs []string
+	dir   string
 }

@@ -85,52 +85,6 @@ func p999(f figures) float64        { return f.P999 }
 func serverTime(f figures) float64  { return f.Servers }
 func othersShare(f figures) float64 { return f.Others }
 
-// comparison compares one figure of this project's store with another store.
-type comparison struct {
-	text         string
-	callers      int
-	op           string
-	ours, theirs string
-	figure       func(figures) float64
-	unit         string
-}
-
-func comparisons() []comparison {
-	const memory, durable = "dynamo-memory", "dynamo-pebble"
-	return []comparison{
-		{"put in memory, median time", 1, "put", memory, "quorum", p50, "ms"},
-		{"get, median time", 1, "get", memory, "quorum", p50, "ms"},
-		{"durable put, median time", 1, "put", durable, "redis-aof", p50, "ms"},
-		{"puts in memory a second", 8, "put", memory, "redis", rate, "/s"},
-		{"durable puts a second", 8, "put", durable, "redis-aof", rate, "/s"},
-		{"put in memory, CPU time of the servers", 64, "put", memory, "quorum", serverTime, "µs"},
-		{"puts in memory a second", 64, "put", memory, "redis", rate, "/s"},
-		{"get, CPU time of the servers", 64, "get", memory, "quorum", serverTime, "µs"},
-		{"gets a second", 64, "get", memory, "redis", rate, "/s"},
-		{"durable puts a second", 64, "put", durable, "redis-aof", rate, "/s"},
-		{"durable puts a second", 64, "put", durable, "nats-sync", rate, "/s"},
-		{"durable puts a second", 64, "put", durable, "etcd", rate, "/s"},
-		{"put in memory, time of the slowest in 1,000", 64, "put", memory, "redis", p999, "ms"},
-	}
-}
-
-// compare returns the comparisons as a Markdown table, or says that there are none.
-func (r rounds) compare(size int) string {
-	var rows strings.Builder
-	for _, c := range comparisons() {
-		ours := r.median(phaseOf{c.ours, c.op, size, c.callers}, c.figure)
-		theirs := r.median(phaseOf{c.theirs, c.op, size, c.callers}, c.figure)
-		if ours > 0 && theirs > 0 {
-			fmt.Fprintf(&rows, "| %d | %s | %s %s | `%s` | %s %s | %.2f × |\n",
-				c.callers, c.text, digits(ours), c.unit, c.theirs, digits(theirs), c.unit, ours/theirs)
-		}
-	}
-	if rows.Len() == 0 {
-		return "No case has figures of both stores.\n"
-	}
-	return "| callers | case | ours | beside | theirs | ratio |\n|--:|---|--:|---|--:|--:|\n" + rows.String()
-}
-
 // writeMedians prints the medians of all phases as a Markdown table.
 func (r rounds) writeMedians(out *strings.Builder) {
 	fmt.Fprintln(out, "| bytes | op | callers | store | rounds | ops/s | lowest to highest | p50 ms | p99 ms | p99.9 ms | errors | server CPU µs | client CPU µs | memory MiB | others' CPU |")
