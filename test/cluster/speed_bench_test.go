@@ -18,7 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 )
 
-// BenchmarkSpeed measures a table in contributing/speed.md: N=3, R=W=2, three nodes as processes
+// BenchmarkSpeed measures figures of docs/performance.md: N=3, R=W=2, three nodes as processes
 // on loopback, and 10,000 keys. cpu-µs/op is the CPU time of the three processes.
 func BenchmarkSpeed(b *testing.B) {
 	for _, c := range []struct {
