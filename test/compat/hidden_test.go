@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
@@ -49,10 +50,9 @@ func (s *openedStore) hiddenIn(replica json.RawMessage) []version.Version {
 	if !set.Hides() {
 		return nil
 	}
-	now := time.Now().UnixNano()
-	return slices.DeleteFunc(slices.Clone(set.Resolved().Versions), func(v version.Version) bool {
-		expired := v.Expires != 0 && v.Expires <= now
-		return !expired || !v.MayHide() || v.Dropped
+	key, now := expiry.Of(set), time.Now().UnixNano()
+	return slices.DeleteFunc(slices.Clone(set.Versions), func(v version.Version) bool {
+		return !key.HasExpired(&v, now) || !key.KeepsData(&v) || v.Dropped
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -354,7 +355,7 @@ func (s *openedStore) compareOwners(k *released.Key) {
 		if set.IsEmpty() || !s.compareContent(n, k, own) {
 			continue
 		}
-		set = set.Drop(time.Now().UnixNano()) // nodes do that at different times
+		set = expiry.Drop(set, time.Now().UnixNano()) // nodes do that at different times
 		if owners = append(owners, n.ID()); len(owners) == 1 {
 			first = set
 		} else if !first.Equal(set) {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -123,7 +124,7 @@ func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase
 func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
 	if !core.IsGuardedKey(key) {
 		set, err := replica.StoredSet(record)
-		return 0, err == nil && set.Exists(now) && !core.IsRowRecord(key)
+		return 0, err == nil && expiry.Exists(set, now) && !core.IsRowRecord(key)
 	}
 	_, _, v, err := guarded.Inspect(record)
 	database = core.GuardedKeyAt(key).Database()

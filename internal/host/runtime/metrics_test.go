@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -591,7 +592,7 @@ func (w *watched) join() {
 
 // evictions lets a counter expire more often than it keeps hidden lives.
 func (w *watched) evictions() {
-	for range 2*types.KeptLives + 2 {
+	for range 2*expiry.KeptLives + 2 {
 		w.want(core.CodeOK, w.do(0, core.OpUpdate, "window", core.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
 		w.pass(2*time.Second, time.Second)
 	}

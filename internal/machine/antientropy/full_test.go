@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -59,7 +60,7 @@ func TestFullNodeGivesItsKeysAndTakesDeletes(t *testing.T) {
 		if c.get(0, has).IsEmpty() {
 			t.Errorf("%s was not read from the full node", has)
 		}
-		if !c.get(1, deleted).IsGone(0) {
+		if !expiry.IsGone(c.get(1, deleted), 0) {
 			t.Errorf("%s is not deleted at the full node", deleted)
 		}
 	}

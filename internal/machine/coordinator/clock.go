@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -72,11 +73,11 @@ func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byCloc
 	if c.view.Clock.TieAt(now).AgreesOn(found) {
 		return core.CodeOK
 	}
-	if code == core.CodeOK || byClock && found.DependsOnTime() {
+	if code == core.CodeOK || byClock && expiry.DependsOnTime(found) {
 		return code
 	}
 	others := now.Wall - c.view.Clock.Offset
-	if code == core.CodeWrongClock && found.CountNotEnded(int64(now.Wall)) != found.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
+	if code == core.CodeWrongClock && expiry.CountUnexpired(found, int64(now.Wall)) != expiry.CountUnexpired(found, int64(others)) && !bug.On(bug.ReadByWrongClock) {
 		return code
 	}
 	return core.CodeOK

@@ -32,7 +32,7 @@ type executions struct {
 	// byKey is never iterated, because its order is random.
 	byKey map[executionKey]*execution
 	// order has the expiries in the order in which the forwards have arrived.
-	order []expiry
+	order []retention
 }
 
 // executionKey names a forwarded write at its receiver.
@@ -65,8 +65,8 @@ func (x *execution) isRetriedBy(m *core.Forward) bool {
 	return failed && later && m.Options.Repeat != core.NoRepeat
 }
 
-// expiry says when an execution may be forgotten. If the execution's until is later than at, it has another expiry.
-type expiry struct {
+// retention says when an execution may be forgotten. If the execution's until is later than at, it has another retention.
+type retention struct {
 	at  time.Duration
 	key executionKey
 }
@@ -111,7 +111,7 @@ func (e *executions) remember(k executionKey, until time.Duration) *execution {
 		e.byKey[k] = x
 	}
 	x.until = until
-	e.order = append(e.order, expiry{at: until, key: k})
+	e.order = append(e.order, retention{at: until, key: k})
 	return x
 }
 

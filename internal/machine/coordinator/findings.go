@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -135,7 +136,7 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	invariant.Check(r.hasEnough(t), "a read ends with enough votes")
 	r.c.countQuorum(core.QuorumRead, quorum.Won, t)
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
-		r.found.merged = r.found.merged.Drop(int64(now.Wall - core.MaxClockError))
+		r.found.merged = expiry.Drop(r.found.merged, int64(now.Wall-core.MaxClockError))
 	}
 	if r.Options.IfExists {
 		if result, skipped := r.skipIfMissing(now, t); skipped {
@@ -162,7 +163,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 		return core.NotExecuted(code), true
 	}
 	isRepeated := r.repeat() != core.NoRepeat && !bug.On(bug.SkipRepeated)
-	if isRepeated || types.HasContent(found, false) || !r.readConfirms(found) {
+	if isRepeated || expiry.HasContent(found, false) || !r.readConfirms(found) {
 		return result, false
 	}
 	result = t.Result(core.CodeNotFound, core.NotWritten)

@@ -4,6 +4,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -215,7 +216,7 @@ func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 
 func (l *listing) countSkipped(now core.Now, p *core.Page) {
 	for i := range p.Items {
-		if !p.Items[i].Set.Exists(int64(now.Wall)) {
+		if !expiry.Exists(p.Items[i].Set, int64(now.Wall)) {
 			l.r.c.counters.SkippedRows++
 		}
 	}

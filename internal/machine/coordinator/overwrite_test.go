@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -238,7 +239,7 @@ func TestGetWaitsBesideAnExpiredValue(t *testing.T) {
 	b := newBench(t, "a", 3)
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	old, _ := setOf("old").Put(version.Clock{}, actor, version.Write{Expires: int64(b.now.Wall) - 1, Data: []byte("expired")})
-	all := b.mintedAtC(old.Drop(int64(b.now.Wall)), version.Clock{})
+	all := b.mintedAtC(expiry.Drop(old, int64(b.now.Wall)), version.Clock{})
 	b.submit(b.getOwned())
 	b.answer(b.take("b"), &core.ReadReply{Set: all})
 	second := b.mintedAtC(all, all.Clock)

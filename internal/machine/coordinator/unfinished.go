@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -116,7 +117,7 @@ func (r *request) findUnfinished(now core.Now) (version.Dot, bool) {
 
 // showsTwoLives reports whether a set has two lives, with or without its expired values. With more, writes were concurrent.
 func showsTwoLives(set version.Siblings, now core.Now) bool {
-	return hasTwoLives(set) || hasTwoLives(set.ReadAt(int64(now.Wall)))
+	return hasTwoLives(set) || hasTwoLives(expiry.ReadAt(set, int64(now.Wall)))
 }
 
 // hasTwoLives reports whether the values of a set belong to exactly two lives.

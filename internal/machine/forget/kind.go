@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -79,7 +80,7 @@ func (f wholeKeys) dueSpans(now core.Now, p ring.Partition) []span {
 
 // isSameAndGone reports whether a set has the leader's digest, and is deleted or expired by this node's own clock.
 func (f wholeKeys) isSameAndGone(now core.Now, set version.Siblings, digest uint64) bool {
-	return digestOf(set) == digest && set.IsGone(f.endedBy(now))
+	return digestOf(set) == digest && expiry.IsGone(set, f.endedBy(now))
 }
 
 func (f wholeKeys) confirm(now core.Now, k *track, c candidate, _ *core.Out) bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -64,7 +65,7 @@ func lifeWithDelete(t *testing.T) string {
 	c := newCluster(t)
 	other := c.update(c.update(version.Siblings{}, 2, increment(), 0), 2, types.EndUpdate(), 0)
 	deleted, _ := other.PutAll(other.Clock, actor(1), types.Replace(other, other.Clock, version.Write{Tombstone: true}))
-	c.store(deleted.WithEndsOf(other), c.owners...)
+	c.store(expiry.KeepExpiries(deleted, other), c.owners...)
 	c.changeAtOwners(increment(), time.Second)
 	c.store(c.update(other, 2, increment(), 0), c.owners...)
 	c.run(2 * removalTime)
@@ -105,7 +106,7 @@ func TestLivesOfBusyKeyAreRemoved(t *testing.T) {
 		c.changeAtOwners(increment(), window)
 	}
 	for _, m := range c.owners {
-		if c.read(m).Spans(nil).Find(first) != nil {
+		if k := expiry.Of(c.read(m)); k.Find(first) != nil {
 			t.Errorf("%s still has the first life", m.id)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -163,7 +164,7 @@ func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out
 		out.Writes, r.rows.arrived = append(out.Writes, entry), append(r.rows.arrived, entry)
 		r.useNumber(p, a, out)
 		r.rows.prefixes.note(core.KeyAt(dataKey), entry)
-	case removed && len(before.set.ReadAt(r.due.until).Live()) == 0:
+	case removed && len(expiry.ReadAt(before.set, r.due.until).Live()) == 0:
 		r.raiseFloor(p, a, at, before.arrival, out)
 	case removed, before.set.IsEmpty(): // a row has moved to other owners, or was copied from them
 		r.resetWatchers(p, out)

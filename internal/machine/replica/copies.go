@@ -88,7 +88,7 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 			r.store.missing.remove(dataKey)
 		}
 		r.updateTree(dataKey, record{}, record{set: c.Set}, out)
-		r.updateDue(dataKey, version.Siblings{}, c.Set, out)
+		r.updateDue(dataKey, &record{}, &record{set: c.Set}, out)
 		r.updateRows(dataKey, record{}, record{set: c.Set}, out)
 		if r.config.Watch != nil {
 			r.config.Watch.Changed(c.Key.Position(), c.Set)

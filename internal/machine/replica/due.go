@@ -3,11 +3,11 @@ package replica
 import (
 	"encoding/binary"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -15,7 +15,7 @@ import (
 )
 
 // never is the time of something that is not in the due index.
-const never = math.MaxInt64
+const never = expiry.Never
 
 // dueIndex is what this shard knows about the due index (core.DueKind). The entries of a record follow
 // from its sibling set alone. So each change of a record knows which entries to replace, and stores them in
@@ -43,47 +43,22 @@ type dueIndex struct {
 // due has the times of a record's entries by their kind, in Unix nanoseconds, or never.
 type due [core.DueHidden + 1]int64
 
-// dueOf returns the entries of a record with this set.
-func dueOf(storeKey []byte, set version.Siblings) due {
-	d := due{never, never, never, never, never, never}
-	if set.Hides() {
-		d.addHiding(set)
-	} else {
-		d.add(set.Resolved())
+// dueOf returns the entries of a record.
+func dueOf(storeKey []byte, rec *record) due {
+	at := rec.due
+	if at == (expiry.Due{}) {
+		at = expiry.DueOf(rec.set)
+	} else if invariant.Checking() {
+		invariant.Check(at == expiry.DueOf(rec.set), "the cached due times of a record are those of its set")
 	}
+	d := due{core.DueMark: never, core.DueEnd: at.Drop, core.DueEnded: at.Expired, core.DueDeleted: at.Deleted, core.DueClock: never, core.DueHidden: at.Hidden}
 	if core.IsHintKey(storeKey) {
 		return due{never, d[core.DueEnd], never, never, never, never}
 	}
-	if set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0 {
+	if rec.set.Clock.Len() > id.PruneClockEntries && rec.set.Unused() > 0 {
 		d[core.DueClock] = 0
 	}
 	return d
-}
-
-// add adds the entries of a resolved set that does not hide.
-func (d *due) add(set version.Siblings) {
-	latest, left, tombstones := int64(0), false, false
-	for i := range set.Versions {
-		switch v := &set.Versions[i]; {
-		case v.Kind == version.End:
-		case v.Tombstone:
-			tombstones, latest = true, max(latest, v.Timestamp)
-		case v.Dropped:
-			latest = max(latest, v.Expires)
-		default:
-			left = true
-			if v.Expires != 0 {
-				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
-			}
-		}
-	}
-	switch {
-	case len(set.Versions) == 0, left:
-	case tombstones:
-		d[core.DueDeleted] = latest
-	default:
-		d[core.DueEnded] = latest
-	}
 }
 
 // open must be called with the number of partitions before the first write.
@@ -96,31 +71,40 @@ func (x *dueIndex) open(partitions int, c Config) {
 }
 
 // updateDue updates the index for a change of a record.
-func (r *Replica) updateDue(storeKey []byte, before, after version.Siblings, out *core.Out) {
+func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Out) {
 	if len(r.due.ends) == 0 {
 		return // only tests write before OpenHints
 	}
 	old, d := dueOf(storeKey, before), dueOf(storeKey, after)
-	if old != d {
-		r.replaceEntries(storeKey, &old, &d, out)
+	hid, hides := hidingTimes(storeKey, before.set), hidingTimes(storeKey, after.set)
+	const add, remove = false, true
+	write := func(kind core.DueKind, at int64, removes bool) {
+		p := r.hints.partitionAt(core.DataPosition(storeKey))
+		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, at, storeKey), Delete: removes})
+		if kind == core.DueEnd && !removes {
+			r.due.addEnd(int(p)/r.config.Shards, at)
+		}
 	}
-	r.updateHidingTimes(storeKey, before, after, &old, &d, out)
-}
-
-func (r *Replica) replaceEntries(storeKey []byte, old, d *due, out *core.Out) {
-	p := r.hints.partitionAt(core.DataPosition(storeKey))
 	for kind, at := range old {
 		if at != d[kind] && at != never {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey), Delete: true})
+			write(core.DueKind(kind), at, remove)
 		}
 	}
 	for kind, at := range d {
 		if at != old[kind] && at != never {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey)})
+			write(core.DueKind(kind), at, add)
 		}
 	}
-	if d[core.DueEnd] != old[core.DueEnd] && d[core.DueEnd] != never {
-		r.due.addEnd(int(p)/r.config.Shards, d[core.DueEnd])
+	// A hiding time and a value that expires at that time share one entry.
+	for _, at := range hid {
+		if !slices.Contains(hides, at) && at != d[core.DueEnd] {
+			write(core.DueEnd, at, remove)
+		}
+	}
+	for _, at := range hides {
+		if !slices.Contains(hid, at) || at == old[core.DueEnd] {
+			write(core.DueEnd, at, add)
+		}
 	}
 }
 
@@ -263,31 +247,22 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 		return rec.set.Size()
 	}
 	after := rec
+	after.set = expiry.Drop(rec.set, until)
 	r.due.dropped++
 	if core.IsHintKey(storeKey) {
 		// The hint stays, because its owner may still have what the value replaced (scenario ended-hint).
-		if after.set = rec.set.Drop(until); bug.On(bug.RemoveEndedHints) {
+		if bug.On(bug.RemoveEndedHints) {
 			after.owners = nil
 		}
 		r.putHint(core.KeyAt(storeKey), rec, after, out)
 	} else {
-		after.set = withoutData(rec.set, until)
+		for i := 0; bug.On(bug.DropWithoutMark) && i < len(after.set.Versions); i++ {
+			after.set.Versions[i].Dropped, after.set.Versions[i].Expires = false, 0
+		}
 		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
 		r.unwatched(func() { r.put(storeKey, rec, after, out) })
 	}
 	return rec.set.Size()
-}
-
-// withoutData returns the set without the data of the values that have ended at a time. The versions stay, so that
-// another owner that knows a later end can give the data back.
-func withoutData(set version.Siblings, at int64) version.Siblings {
-	dropped := set.Drop(at)
-	if bug.On(bug.DropWithoutMark) {
-		for i := range dropped.Versions {
-			dropped.Versions[i].Dropped, dropped.Versions[i].Expires = false, 0
-		}
-	}
-	return dropped
 }
 
 // DueEntries returns the entries of the due index in [from, to), up to the limit. next is where to go on, or nil at the end.
@@ -313,7 +288,7 @@ func (r *Replica) DueSet(entry []byte, out *core.Out) (set version.Siblings, cur
 func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool) {
 	_, kind, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, found, _, ok := r.load(storeKey, out)
-	current = found && max(0, dueOf(storeKey, rec.set)[kind]) == at
+	current = found && max(0, dueOf(storeKey, &rec)[kind]) == at
 	if ok && !current {
 		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
 	}
@@ -345,7 +320,7 @@ func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
 		for i := range found {
 			e := &found[i]
 			bytes += len(e.key) + e.record.set.Size()
-			r.updateDue(e.key, version.Siblings{}, e.record.set, out)
+			r.updateDue(e.key, &record{}, &e.record, out)
 		}
 		switch {
 		case next != nil:

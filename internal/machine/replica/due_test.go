@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -199,7 +200,7 @@ func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 				}
 			}
 		}
-		kind, gone := core.DueEnded, set.IsGone(now)
+		kind, gone := core.DueEnded, expiry.IsGone(set, now)
 		if slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Tombstone }) {
 			kind = core.DueDeleted
 		}

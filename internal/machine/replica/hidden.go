@@ -1,15 +1,13 @@
 package replica
 
 import (
-	"math"
-	"slices"
-
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// This file has what a replica does with the hidden content of counters, sets and maps (README.md, "Lives of keys").
+// This file has what a replica does with the hidden content of counters, sets and maps (see package expiry).
 
 // eviction is the state of EvictHidden.
 type eviction struct {
@@ -21,70 +19,13 @@ type eviction struct {
 // Evictions returns how often this shard has destroyed hidden content without a removal round.
 func (r *Replica) Evictions() core.Evictions { return r.eviction.evictions }
 
-// addHiding adds the entries of a set that hides. If it has no tombstone, it is removed as a whole after its last life has expired.
-// Otherwise its lives are removed first, because they need not wait as long as a tombstone.
-func (d *due) addHiding(set version.Siblings) {
-	var room [version.UsualLives]version.Span
-	var times [version.UsualLives]int64
-	spans := set.Spans(room[:])
-	deleted, stays := int64(-1), false
-	for i := range set.Versions {
-		switch v := &set.Versions[i]; {
-		case v.IsDelete():
-			deleted = max(deleted, v.Timestamp, 0)
-		case v.IsLive() && !v.MayHide():
-			stays = true
-			if expires := spans.ExpiryOf(v); expires != 0 {
-				d[core.DueEnd] = min(d[core.DueEnd], expires)
-			}
-		}
-	}
-	hasContent, latest := false, int64(0)
-	for i := range spans {
-		if l := &spans[i]; l.HasContent {
-			hasContent = true
-			stays = stays || l.Expires == 0
-			latest = max(latest, l.Expires)
-		}
-	}
-	switch {
-	case !hasContent && deleted >= 0:
-		d[core.DueDeleted] = deleted
-		return
-	case !stays && deleted < 0:
-		d[core.DueEnded] = latest
-	}
-	if first := spans.Expiries(times[:], d[core.DueEnded]-1); len(first) > 0 {
-		d[core.DueHidden] = first[0]
-	}
-}
-
 // hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueEnd, so that watchers hear of it.
 func hidingTimes(storeKey []byte, set version.Siblings) []int64 {
 	if !set.Hides() || core.IsHintKey(storeKey) || !core.IsRowRecord(storeKey) {
 		return nil
 	}
-	return set.Spans(nil).Expiries(nil, math.MaxInt64-1)
-}
-
-// updateHidingTimes updates these entries. old and d are the record's other entries, whose DueEnd may be one of them.
-func (r *Replica) updateHidingTimes(storeKey []byte, before, after version.Siblings, old, d *due, out *core.Out) {
-	was, is := hidingTimes(storeKey, before), hidingTimes(storeKey, after)
-	if len(was)+len(is) == 0 {
-		return
-	}
-	p := r.hints.partitionAt(core.DataPosition(storeKey))
-	for _, at := range was {
-		if !slices.Contains(is, at) && at != d[core.DueEnd] {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueEnd, at, storeKey), Delete: true})
-		}
-	}
-	for _, at := range is {
-		if !slices.Contains(was, at) || at == old[core.DueEnd] {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueEnd, at, storeKey)})
-			r.due.addEnd(int(p)/r.config.Shards, at)
-		}
-	}
+	k := expiry.Of(set)
+	return k.Expiries(nil, never-1)
 }
 
 // announceHidden gives a row a new arrival without a change of its set.
@@ -153,7 +94,7 @@ func (r *Replica) evictHidden(entry []byte, until int64, out *core.Out) (bytes i
 	_, _, _, storeKey, _ := core.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
 	after := rec
-	after.set = rec.set.DropHidden(until)
+	after.set = expiry.DropHidden(rec.set, until)
 	if current && !after.set.Equal(rec.set) {
 		r.eviction.evictions.ForSpace++
 		r.unwatched(func() { r.put(storeKey, rec, after, out) })

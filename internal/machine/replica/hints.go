@@ -175,7 +175,7 @@ func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (wh
 		return core.RefusedStorageFull
 	}
 	invariant.Check(areValidOwners(after.owners), "the owners of a hint are sorted, and each has data or a marker")
-	r.updateDue(hintKey, before.set, after.set, out)
+	r.updateDue(hintKey, &before, &after, out)
 	r.updateOrder(hintKey, before.set, after.set, out)
 	if value == nil {
 		r.store.remove(hintKey, out)

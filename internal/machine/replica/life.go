@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -15,10 +16,11 @@ const keptEnded = 8
 // withFewEnded returns the set without the siblings that have ended, if there are more than keptEnded. An update
 // has read a quorum, and decides by that what it replaces.
 func withFewEnded(set version.Siblings, w *core.LocalWrite) version.Siblings {
-	if w.Update != nil || !w.ReplaceEnded || bug.On(bug.KeepEndedSiblings) {
+	few := len(set.Versions) <= keptEnded && !bug.On(bug.RemoveEndedAtOnce)
+	if few || w.Update != nil || !w.ReplaceEnded || bug.On(bug.KeepEndedSiblings) {
 		return set
 	}
-	if rest := set.WithoutEnded(w.Wall); len(set.Versions)-len(rest.Versions) > keptEnded || bug.On(bug.RemoveEndedAtOnce) {
+	if rest := expiry.WithoutExpired(set, w.Wall); len(set.Versions)-len(rest.Versions) > keptEnded || bug.On(bug.RemoveEndedAtOnce) {
 		return rest
 	}
 	return set
@@ -40,12 +42,4 @@ func nameLives(w *core.LocalWrite, known version.Siblings, actor version.Actor) 
 			w.More[i].Life, w.More[i].Born = w.Write.Life, w.Write.Born
 		}
 	}
-}
-
-// withEnds returns the set after a put or delete with the ends that the key had (scenario end-stays).
-func withEnds(set, before version.Siblings) version.Siblings {
-	if bug.On(bug.ReplaceEnds) {
-		return set
-	}
-	return set.WithEndsOf(before)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -123,7 +124,7 @@ func (o *owner) differs(at int64, want string) string {
 		}
 	}
 	slices.Sort(got)
-	if exists := len(got) > 0; set.Shape().Exists(at) != exists || set.IsGone(at) == exists {
+	if exists := len(got) > 0; expiry.Exists(set.Shape(), at) != exists || expiry.IsGone(set, at) == exists {
 		return fmt.Sprintf("at %d the key is %q, but lists of keys or forgetting see it otherwise", at, got)
 	}
 	if ends := types.Ends(set, at); ends != 0 {
@@ -373,7 +374,7 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
 	}
 	a.drop(200)
-	if d := dueOf(newKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never, never}) {
+	if d := dueOf(newKey("k").Data(), &record{set: a.read()}); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never, never}) {
 		t.Errorf("after the end: %v, due %+v", a.read(), d)
 	}
 }
@@ -406,7 +407,7 @@ func TestEndsOfPastLivesAreLimited(t *testing.T) {
 			a.expire(a.wall + 5)
 			a.wall += 10
 		}
-		if n := len(a.read().Versions); n > version.MaxPastEnds+2 {
+		if n := len(a.read().Versions); n > expiry.MaxPastExpiries+2 {
 			t.Errorf("a %s has %d versions", name, n)
 		}
 	}
@@ -436,7 +437,7 @@ func TestFullKeyGetsAnEnd(t *testing.T) {
 		b.putWith(version.Clock{}, "x")
 	}
 	for _, o := range []*owner{a, b} {
-		if o.expire(500); !o.read().IsGone(500) {
+		if o.expire(500); !expiry.IsGone(o.read(), 500) {
 			t.Error("the key does not end")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -30,7 +31,7 @@ type livesModel struct {
 	history    usermodel.History
 	lives      []version.Life // of each write
 	evicted    []version.Life
-	withoutEnd []version.Life // whose ends may have exceeded version.MaxPastEnds
+	withoutEnd []version.Life // whose ends may have exceeded expiry.MaxPastExpiries
 	digits     int
 	log        []string
 }
@@ -96,16 +97,17 @@ func (m *livesModel) write(o *modelOwner) {
 	before, evictions := o.record.set, o.Evictions()
 	o.record, _ = o.applyWrite(o.record, local)
 	after := o.record.set
-	if !after.Exists(m.now) {
+	if !expiry.Exists(after, m.now) {
 		w.Expiry = 0
 	}
-	for _, l := range before.Spans(nil) {
-		left := after.Spans(nil).Find(l.Life)
+	key := expiry.Of(after)
+	for _, l := range expiry.Of(before).Lives {
+		left := key.Find(l.Name)
 		if evictions != o.Evictions() && (left == nil || !left.HasContent) {
-			m.evicted = append(m.evicted, l.Life)
+			m.evicted = append(m.evicted, l.Name)
 		}
-		if (left == nil || !left.HasContent) && before.CountEnds() > version.MaxPastEnds {
-			m.withoutEnd = append(m.withoutEnd, l.Life)
+		if (left == nil || !left.HasContent) && before.CountEnds() > expiry.MaxPastExpiries {
+			m.withoutEnd = append(m.withoutEnd, l.Name)
 		}
 	}
 	first, _ := after.Find(local.Write.ID)
@@ -129,7 +131,7 @@ func (m *livesModel) mergeAll() {
 func (m *livesModel) step() *modelOwner {
 	m.now += 10
 	o := &m.owners[m.rng.IntN(len(m.owners))]
-	o.record.set = o.record.set.Drop(m.now)
+	o.record.set = expiry.Drop(o.record.set, m.now)
 	switch n := m.rng.IntN(40); {
 	case n == 0: // a removal round, whose last message only one owner gets
 		m.mergeAll()
@@ -157,10 +159,10 @@ func (m *livesModel) check(o *modelOwner) string {
 	}
 	for _, p := range m.history.Check(&read) {
 		wasEvicted := p.Write >= 0 && p.Promise != "counts once" && slices.Contains(m.evicted, m.lives[p.Write])
-		isLate := func(l version.Span) bool { return l.HasContent && slices.Contains(m.withoutEnd, l.Life) }
-		lostTTL := p.Promise == "stays gone" && slices.ContainsFunc(o.record.set.Spans(nil), isLate)
+		isLate := func(l expiry.Life) bool { return l.HasContent && slices.Contains(m.withoutEnd, l.Name) }
+		lostTTL := p.Promise == "stays gone" && slices.ContainsFunc(expiry.Of(o.record.set).Lives, isLate)
 		if !wasEvicted && !lostTTL {
-			return fmt.Sprintf("%s\nat %d %s: %s\n%+v", strings.Join(m.log, "\n"), at, o.config.Self, p.Detail, o.record.set.Spans(nil))
+			return fmt.Sprintf("%s\nat %d %s: %s\n%+v", strings.Join(m.log, "\n"), at, o.config.Self, p.Detail, expiry.Of(o.record.set).Lives)
 		}
 	}
 	return ""

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -63,7 +64,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		set, first = set.PutAll(version.Clock{}, actor, w.More)
 		others = version.RangeClock(actor, first, len(w.More))
 	}
-	set = withEnds(set, known)
+	set = expiry.KeepExpiries(set, known)
 	rec.epoch, rec.set = epoch, set
 	var seen version.Clock
 	switch {
@@ -95,7 +96,7 @@ func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen
 
 // applyUpdate is applyWrite for a change of a counter, set or map.
 func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	if w.ClockCode > core.CodeOK && known.DependsOnTime() && !w.Tie.AgreesOn(known) && !bug.On(bug.ChangeByWrongClock) {
+	if w.ClockCode > core.CodeOK && expiry.DependsOnTime(known) && !w.Tie.AgreesOn(known) && !bug.On(bug.ChangeByWrongClock) {
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
 	if w.Update.IsTransaction() {
@@ -150,7 +151,7 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
-		if after.CountNotEnded(w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {
+		if expiry.CountUnexpired(after, w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {
 			return core.CodeTooManySiblings
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -24,6 +25,7 @@ type record struct {
 	// hash is the set's hash in the hash trees, or zero if it is not known. It is only
 	// kept in memory. It saves a write from hashing the set that it replaces.
 	hash merkle.Hash
+	due  expiry.Due // of the set, or zero if it is not known; kept in memory like hash
 }
 
 // A stored record begins with its format, the encoding of the rest, and flags. This package

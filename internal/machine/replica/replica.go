@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -186,7 +187,7 @@ func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Sibl
 	}
 	rec.set = merged
 	if bug.On(bug.TreeSkipsApply) {
-		rec.hash = merkle.Hash{}
+		rec.hash, rec.due = merkle.Hash{}, expiry.Due{}
 		r.store.put(dataKey, rec, out)
 	} else {
 		r.put(dataKey, before, rec, out)
@@ -341,7 +342,7 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 		return false
 	}
 	r.updateTree(dataKey, rec, record{}, out)
-	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
+	r.updateDue(dataKey, &rec, &record{}, out)
 	r.updateRows(dataKey, rec, record{}, out)
 	r.store.remove(dataKey, out)
 	out.Writes[len(out.Writes)-1].Frees = len(dataKey) + rec.set.Size()

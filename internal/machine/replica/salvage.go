@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -47,7 +48,9 @@ func (k *KeptRecord) IsCovered() bool {
 }
 
 // IsForgotten reports whether the key was deleted or has expired at a time, and the store has nothing that this would hide.
-func (k *KeptRecord) IsForgotten(at int64) bool { return k.known.IsEmpty() && k.kept.set.IsGone(at) }
+func (k *KeptRecord) IsForgotten(at int64) bool {
+	return k.known.IsEmpty() && expiry.IsGone(k.kept.set, at)
+}
 
 // Merged returns the stored record with the kept versions, and with the owners for which a hint has them.
 func (k *KeptRecord) Merged() (value []byte, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -84,9 +85,9 @@ func watchedDigest(set version.Siblings, self id.Node, nextEnd, now int64) uint6
 		}
 	}
 	if set.CountParts() > 0 {
-		left := set.CountNotEnded(now)
+		left := expiry.CountUnexpired(set, now)
 		b = binary.AppendUvarint(b, uint64(left))
-		if left < set.CountNotEnded(nextEnd-1) {
+		if left < expiry.CountUnexpired(set, nextEnd-1) {
 			b = append(b, self...)
 		}
 	}

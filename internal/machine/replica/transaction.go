@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -75,7 +76,7 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
 		return false
 	}
-	return !types.HasContent(t.set, s.If.Has(types.IfNoCollection))
+	return !expiry.HasContent(t.set, s.If.Has(types.IfNoCollection))
 }
 
 // senderForesees reports whether the sender can tell from the snapshot that a step has failed. It cannot if an earlier step

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -165,7 +166,8 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 		invariant.Check(coversVersions(after.set), "the clock of a replica covers its versions")
 	}
 	after.hash = r.updateTree(dataKey, before, after, out)
-	r.updateDue(dataKey, before.set, after.set, out)
+	after.due = expiry.DueOf(after.set)
+	r.updateDue(dataKey, &before, &after, out)
 	r.updateRows(dataKey, before, after, out)
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)

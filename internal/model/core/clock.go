@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -79,7 +80,7 @@ func (t Tie) IsZero() bool { return t == Tie{} }
 
 // AgreesOn reports whether there is a tie, and the same versions of a key have expired by both times.
 func (t Tie) AgreesOn(set version.Siblings) bool {
-	return !t.IsZero() && (set.CountNotEnded(int64(t.Earlier)) == set.CountNotEnded(int64(t.Later)) || bug.On(bug.TieDecidesExpiry))
+	return !t.IsZero() && (expiry.CountUnexpired(set, int64(t.Earlier)) == expiry.CountUnexpired(set, int64(t.Later)) || bug.On(bug.TieDecidesExpiry))
 }
 
 // AllowsTTL reports whether there is a tie, and a TTL is longer than the difference of its times.

@@ -2,23 +2,20 @@ package types
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // content is what the versions of a key mean at a time. It has all fields, or only those that were asked for.
 type content struct {
+	expiry.View
 	typ    Type
-	at     int64             // the time, in Unix nanoseconds
-	lapsed int64             // see lapsedBefore
 	ends   int64             // when the key ends; 0: never
 	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
-	hides  bool              // expired content stays
-	spans  version.Spans     // only if it hides
 	latest []byte            // the name of the field that was written last
 	fields map[string]*field // a value has one, with an empty name
 	// rest has the versions that say nothing about the present content: deletes, and values that have ended and are not hidden. The
@@ -26,27 +23,9 @@ type content struct {
 	rest []*version.Version
 }
 
-// lapsedBefore returns the latest end of a counter without a named life that has passed. What other nodes have
-// counted until then, without knowing of it, has ended too. Otherwise the next period would begin with it, and might
-// never end.
-func lapsedBefore(set version.Siblings, at int64) (end int64) {
-	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.Count && v.Life == 0 && v.Ended(at) {
-			end = max(end, v.Expires)
-		}
-	}
-	return end
-}
-
 // isGone reports whether a version was deleted or has ended.
 func (c *content) isGone(v *version.Version, h head) bool {
-	lapsed := h.typ == Value && h.counts && v.Life == 0 && v.Expires == 0 && v.Timestamp <= c.lapsed
-	return !v.IsLive() || v.Ended(c.at) || lapsed
-}
-
-// isHidden reports whether a version that is gone stays, because another node may have extended its life.
-func (c *content) isHidden(v *version.Version) bool {
-	return c.hides && !v.Tombstone && (v.Life != 0 || v.Kind == version.Value) && !bug.On(bug.ReplaceHidden)
+	return c.IsGone(v, h.typ == Value && h.counts)
 }
 
 // field is a value, a member of a set or a field of a map.
@@ -61,25 +40,12 @@ type field struct {
 // read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
 // needed; nil: all of them.
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
-	c, resolved := contentAt(set, at, false)
-	c.read(resolved, as, wants)
+	c := content{View: expiry.At(set, at, false)}
+	c.read(set, as, wants)
 	return c
 }
 
-// contentAt returns a content without fields, and the resolved set. hides is set for a write after which the set will hide.
-func contentAt(set version.Siblings, at int64, hides bool) (c content, resolved version.Siblings) {
-	c.at, c.hides = at, hides || set.Hides()
-	if c.hides {
-		c.spans = set.Spans(make([]version.Span, min(len(set.Versions), set.CountEnds()+1)))
-		c.at, resolved = max(at, latestBirth(c.spans, at)), c.spans.Resolve(set)
-	} else {
-		resolved = set.Resolved()
-	}
-	c.lapsed = lapsedBefore(resolved, c.at)
-	return c, resolved
-}
-
-// findType finds the type of a resolved set, and the life that changes continue.
+// findType finds the type of a set, and the life that changes continue.
 func (c *content) findType(set version.Siblings, as Type) {
 	var newest, put *version.Version // put is the newest whole value
 	for i := range set.Versions {
@@ -99,14 +65,14 @@ func (c *content) findType(set version.Siblings, as Type) {
 	case newest == nil:
 		c.typ = as
 	case c.typ == Value && put != nil:
-		c.ends, c.life = put.Expires, put.LifeOf()
+		c.ends, c.life = c.ExpiryOf(put), put.LifeOf()
 	default:
 		c.latest = nameOf(newest)
 		c.findLife(set)
 	}
 }
 
-// read adds the type and the fields of a resolved set.
+// read adds the type and the fields of a set.
 func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bool) {
 	c.findType(set, as)
 	c.fields = make(map[string]*field)
@@ -116,7 +82,7 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 		gone := c.isGone(v, h)
 		switch {
 		case v.Kind == version.End: // only another end of its life replaces it
-		case gone && c.isHidden(v):
+		case gone && c.IsHidden(v):
 			if h.typ == c.typ && h.typ != None && (wants == nil || wants(nameOf(v))) {
 				c.field(nameOf(v)).addHidden(v, h)
 			}
@@ -138,32 +104,20 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 	}
 }
 
-// findLife finds the life that lasts longest. There are several if nodes have begun the key at the same time.
+// findLife finds the life that changes continue. Several are visible if nodes have begun the key at the same time.
 func (c *content) findLife(set version.Siblings) {
-	ends := make(map[version.Life]int64) // the latest of each life; the versions of an unnamed one can differ
-	var life version.Life                // of the previous version, and its end; most have the same
-	var end int64
+	visible := make(map[version.Life]int64) // the latest expiry of each life; in old formats its versions can differ
+	var previous *version.Version           // most members and fields have the life and the expiry of the previous one
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		if h := headOf(v); h.typ == c.typ && !c.isGone(v, h) && (v.LifeOf() != life || v.Expires != end) {
-			life, end = v.LifeOf(), v.Expires
-			ends[life] = max(ends[life], end)
+		repeats := c.typ != Value && previous != nil && v.LifeOf() == previous.LifeOf() && v.Expires == previous.Expires
+		if h := headOf(v); !repeats && h.typ == c.typ && !c.isGone(v, h) {
+			previous = v
+			visible[v.LifeOf()] = max(visible[v.LifeOf()], c.ExpiryOf(v))
 		}
 	}
-	for life, end := range ends {
-		if later := end != c.ends && (end == 0 || c.ends != 0 && end > c.ends); c.life == 0 || later || end == c.ends && c.prefers(life, c.life) {
-			c.life, c.ends = life, end
-		}
-	}
-}
-
-// prefers reports which of two lives with the same expiry changes continue: the one that has this expiry itself, or else the older one.
-func (c *content) prefers(life, other version.Life) bool {
-	if !c.hides {
-		return life < other
-	}
-	a, b := c.spans.Find(life), c.spans.Find(other)
-	return cmp.Or(cmp.Compare(b.Own, a.Own), cmp.Compare(a.Born, b.Born), cmp.Compare(life, other)) < 0
+	c.life = c.Longest(visible)
+	c.ends = visible[c.life]
 }
 
 // partOf returns the content of a version. A whole value is a part without a field. The type is None if the
@@ -333,7 +287,7 @@ func Ends(set version.Siblings, at int64) int64 {
 // Set or Map if the key has no value because it is one.
 func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type) {
 	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
-		return set.ReadAt(at), Value
+		return expiry.ReadAt(set, at), Value
 	}
 	c := read(set, at, None, func(name []byte) bool { return len(name) == 0 })
 	f := c.fields[""]
@@ -374,7 +328,7 @@ func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
 				at++
 			}
 			shown := &out.Versions[at]
-			shown.Tombstone, shown.Expires, shown.Data = false, v.Expires, p.text
+			shown.Tombstone, shown.Expires, shown.Data = false, c.ExpiryOf(v), p.text
 		}
 	}
 	return out

@@ -7,7 +7,8 @@
 //   - Each node that has counted for a key has a version with its share (version.Count). The value is the sum of
 //     the shares, and of the number that was put before them.
 //
-// When a key ends is a version too (version.End). It holds for one life of the key, whose name the others carry.
+// Package expiry says which versions are visible, and explains lives. A change continues the life of the value that is shown,
+// and otherwise the life that lasts longest. A node has one share of a counter in each life.
 //
 // A delete or put of a counter must remove what it has seen of each share, and no more. So it keeps a list of the
 // shares that it has seen. If a share continues elsewhere, only the difference counts.
@@ -18,19 +19,6 @@
 // that this actor has no version (docs/design.md, "Removing tombstones"). But a later share may still have an unknown
 // state that carries the amount too. So a share absorbs an amount, which makes it a part of its own, only when the
 // actors of all later amounts have left the clock as well. Generations record this order.
-//
-// # Lives
-//
-// A put, or a change of a missing key, begins a life, which is named after its dot. Siblings are
-// lives of their own, and so are the parts of a key that two nodes have begun at once. Parts
-// without a name count as one life. An end replaces the ends of its life that it has seen, and
-// overrides the time in the other versions of that life.
-//
-// A change continues the life of the value that is shown, and otherwise the life that lasts
-// longest. A node has one share of a counter in each life.
-//
-// An expired life is hidden: readers ignore it, removals replace it, and other changes leave it
-// alone. Lives that overlap in time expire together (version.Spans).
 //
 // # Remnants
 //

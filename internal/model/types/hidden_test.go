@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -23,13 +24,13 @@ func TestRemovableLivesOutlastEvictions(t *testing.T) {
 			set, evicted = r.Set, evicted+r.Evicted
 		}
 	}
-	countInWindows(2 * KeptLives)
+	countInWindows(2 * expiry.KeptLives)
 	cutoff := wall
 	atStart, latest := Removable(set, cutoff)
-	if want := int64(KeptLives*window + window/2); latest != want {
+	if want := int64(expiry.KeptLives*window + window/2); latest != want {
 		t.Errorf("the lives that have expired until %d can be removed; want %d", latest, want)
 	}
-	countInWindows(2 * KeptLives)
+	countInWindows(2 * expiry.KeptLives)
 	if atEnd, _ := Removable(set, cutoff); evicted == 0 || !atEnd.Equal(atStart) {
 		t.Errorf("after %d evictions, %v can be removed; want %v", evicted, atEnd, atStart)
 	}

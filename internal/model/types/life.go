@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,70 +22,28 @@ func (w *writer) chooseLife() version.Life {
 	return version.CollectionLife(next)
 }
 
-// latestBirth returns the latest birth or link that a right clock can have written until a time. A node whose clock is a little behind
-// goes by it. Otherwise it would show the previous life beside the new one, and extend both.
-func latestBirth(spans version.Spans, at int64) (latest int64) {
-	for i := range spans {
-		if born := max(spans[i].Born, spans[i].LinkedUntil); born-at <= int64(id.MaxClockError) && !bug.On(bug.IgnoreBirths) {
-			latest = max(latest, born)
-		}
-	}
-	return latest
-}
-
 // chooseBirth sets the birth that the versions of a change get. They also get their life's own expiry, and not that of other lives.
 func (w *writer) chooseBirth() {
-	switch l := w.content.spans.Find(w.life); {
+	switch l := w.content.Find(w.life); {
 	case !w.stamp.Hides || w.life == 0:
 	case l != nil:
 		w.born, w.stamp.Expires = l.Born, l.Own
 	default:
-		w.born = max(w.stamp.Wall, latestBirth(w.content.spans, w.content.at)+1, version.BornUnknown+1)
+		w.born = w.content.NextBirth(w.stamp.Wall)
 	}
 }
 
-// begins reports whether the change begins a life of a set or map.
-func (w *writer) begins() bool {
+// linkLives writes the versions that say which lives of a set or map expire together after a change. ttlFollows is set if the
+// change goes on to set the expiry.
+func (w *writer) linkLives(ttlFollows bool) {
 	hasContent := func(out version.Write) bool { return !out.Tombstone }
-	return w.content.life == 0 && w.life.IsCollection() && slices.ContainsFunc(w.writes, hasContent)
-}
-
-// link writes a link for each life that loses members, because other lives may have their expiry from it.
-func (w *writer) link() {
-	lives, until, hasTTL := 0, int64(0), false
-	if w.begins() {
-		lives, until = 1, w.born
+	var born int64 // of the life that the change begins
+	if w.content.life == 0 && w.life.IsCollection() && slices.ContainsFunc(w.writes, hasContent) {
+		born = w.born
 	}
-	for i := range w.content.spans {
-		if l := &w.content.spans[i]; l.Matters() && l.Life.IsCollection() {
-			lives++
-			until, hasTTL = max(until, l.Born), hasTTL || l.Own != 0
-		}
-	}
-	if lives < 2 || !hasTTL || bug.On(bug.NoLinks) {
-		return
-	}
-	for _, life := range w.shrunk {
-		l := w.content.spans.Find(life)
-		if l.LinkedUntil >= until {
-			continue
-		}
-		for i := range w.set.Versions {
-			if v := &w.set.Versions[i]; v.IsLink() && v.Life == life {
-				w.replaced = append(w.replaced, v.Dot)
-			}
-		}
-		link := w.stamp.endOf(life)
-		link.Born, link.Timestamp, link.Expires = l.Born, until, l.Own
-		w.writes = append(w.writes, link)
-	}
-}
-
-// persistNewLife writes that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
-// life would give the old TTL to the new one.
-func (w *writer) persistNewLife() {
-	wasEmptied := func(l version.Span) bool { return l.Life.IsCollection() && l.Expires > w.content.at }
-	if w.begins() && slices.ContainsFunc(w.content.spans, wasEmptied) && !bug.On(bug.JoinEmptied) {
+	links, replaced := w.content.Links(w.set, w.stamp.ID, w.shrunk, born)
+	w.writes, w.replaced = append(w.writes, links...), append(w.replaced, replaced...)
+	if born != 0 && !ttlFollows && w.content.WasEmptied() {
 		w.writes = append(w.writes, w.stamp.endOf(w.life))
 	}
 }
@@ -95,20 +53,9 @@ func (s *Stamp) endOf(life version.Life) version.Write {
 	return version.Write{ID: s.ID, Tombstone: true, Timestamp: s.Wall, Expires: s.Expires, Kind: version.End, Life: life}
 }
 
-// afterDropped returns the time for the versions of a change: wall, unless the clock is behind an end whose data was
-// dropped. Then it is just after that end, because a count from before it would end with it.
-func afterDropped(set version.Siblings, wall int64) int64 {
-	for _, v := range set.Resolved().Versions {
-		if v.Dropped {
-			wall = max(wall, v.Expires+1)
-		}
-	}
-	return wall
-}
-
 // spares reports whether a version must stay, because only a clock that may be wrong says that it has ended.
 func (w *writer) spares(v *version.Version) bool {
-	return w.stamp.Unsure && v.Ended(w.content.at) && !bug.On(bug.TrustUncomparedClock)
+	return w.stamp.Unsure && w.content.HasExpired(v, w.content.At) && !bug.On(bug.TrustUncomparedClock)
 }
 
 // end sets when a key ends. It writes one version without data for each life that has not ended, and replaces only
@@ -119,10 +66,10 @@ func end(set version.Siblings, s Stamp) Result {
 	if !s.Lives || bug.On(bug.EndWritesAgain) {
 		return writeAgain(set, s)
 	}
-	c, resolved := contentAt(set, s.Wall, false)
+	c := content{View: expiry.At(set, s.Wall, false)}
 	var lives []version.Life
-	for i := range resolved.Versions {
-		v := &resolved.Versions[i]
+	for i := range set.Versions {
+		v := &set.Versions[i]
 		if !c.isGone(v, headOf(v)) && !slices.Contains(lives, v.LifeOf()) {
 			lives = append(lives, v.LifeOf())
 		}
@@ -130,23 +77,7 @@ func end(set version.Siblings, s Stamp) Result {
 	if len(lives) == 0 {
 		return Result{Set: set}
 	}
-	for _, l := range c.spans { // an emptied life extends the others through its link, or when a concurrent addition arrives
-		if !l.HasContent && l.Own > max(c.at, s.Expires) {
-			lives = append(lives, l.Life)
-		}
-	}
-	replaced := set.SurplusEnds()
-	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.End && !v.IsLink() && slices.Contains(lives, v.Life) {
-			replaced = append(replaced, *v)
-		}
-	}
-	writes := make([]version.Write, len(lives))
-	for i, life := range lives {
-		writes[i] = s.endOf(life)
-	}
-	set, _ = set.PutAll(version.DotsOf(replaced), s.Actor, writes)
-	return Result{Set: set, Number: 1}
+	return Result{Set: c.Expire(set, lives, s.Actor, s.endOf(0)), Number: 1}
 }
 
 // writeAgain sets when a key ends in a form that members without core.FormatLives read: it writes all fields again with

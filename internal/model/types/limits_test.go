@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -90,7 +91,7 @@ func TestTrimEndedShares(t *testing.T) {
 	}
 	set := apply(n0, version.Siblings{}, Change{Action: Add, Field: []byte("own"), Number: 1}, 0)
 	set = apply(n1, set, Change{Action: Add, Field: []byte("other"), Number: 1}, 0)
-	set = apply(n0, set, Change{Action: End}, 5).Drop(5)
+	set = expiry.Drop(apply(n0, set, Change{Action: End}, 5), 5)
 	set, _ = trim(set, c.actor(n0), set.Clock)
 	var left []string
 	for i := range set.Versions {

@@ -21,11 +21,12 @@ type Snapshot struct {
 
 // SnapshotOf returns what a key shows at a time.
 func SnapshotOf(set version.Siblings, at int64) *Snapshot {
-	typ, fields := Read(set, at)
-	if typ == None {
+	c := read(set, at, None, nil)
+	typ, fields := c.shown(set.Clock)
+	if len(fields) == 0 {
 		return &Snapshot{}
 	}
-	return &Snapshot{Type: typ, Fields: fields, Expires: Ends(set, at)}
+	return &Snapshot{Type: typ, Fields: fields, Expires: c.ends}
 }
 
 // TypeOf returns the type that Read returns. It is faster for large sets and maps.

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -214,15 +215,14 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 		last[string(u.Changes[i].Field)] = i
 	}
 	wants := func(name []byte) bool { _, found := last[string(name)]; return found }
-	c, resolved := contentAt(set, s.Wall, s.Hides)
-	c.read(resolved, u.Type, wants)
-	w := writer{set: set, stamp: s, content: c}
+	w := writer{set: set, stamp: s, content: content{View: expiry.At(set, s.Wall, s.Hides)}}
+	w.content.read(set, u.Type, wants)
 	if w.content.typ != u.Type {
 		return Result{}, contract.CodeWrongType
 	}
 	w.stamp.Expires, w.life = w.content.ends, w.chooseLife()
 	if s.Unsure {
-		w.stamp.Wall = afterDropped(set, s.Wall)
+		w.stamp.Wall = expiry.AfterDropped(set, s.Wall)
 	}
 	w.chooseBirth()
 	w.writes, w.replaced = make([]version.Write, 0, len(last)), make([]version.Dot, 0, len(last))
@@ -240,13 +240,9 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 	if len(w.writes) == 0 || !s.Hides {
 		return w.result(number), contract.CodeOK
 	}
-	w.link()
-	if s.Expires == 0 {
-		w.persistNewLife()
-	}
-	var times [version.UsualLives]int64
+	w.linkLives(s.Expires != 0)
 	r := w.result(number)
-	r.evictSurplus(c.spans.Expiries(times[:], c.at), &s)
+	r.evictSurplus(w.content.Expiries(make([]int64, 0, expiry.UsualLives), w.content.At), &s)
 	return r, contract.CodeOK
 }
 
@@ -334,7 +330,7 @@ func (w *writer) replace(f *field, p *part) {
 	for _, v := range f.versions {
 		w.replaced = append(w.replaced, v.Dot)
 		staysInLife := p.hasText && v.Life == w.life
-		if v.Born > version.BornUnknown && !staysInLife && !slices.Contains(w.shrunk, v.Life) {
+		if expiry.HasBirth(v) && !staysInLife && !slices.Contains(w.shrunk, v.Life) {
 			w.shrunk = append(w.shrunk, v.Life)
 		}
 	}
@@ -401,7 +397,7 @@ func (w *writer) result(number int64) Result {
 			w.replaced = append(w.replaced, v.Dot)
 		}
 	}
-	context := version.ClockOfDots(w.replaced).Join(version.DotsOf(w.set.SurplusEnds()))
+	context := version.ClockOfDots(w.replaced).Join(version.DotsOf(w.content.SurplusExpiries(w.set)))
 	r := Result{Number: number, Grows: w.growth > 0}
 	var first uint64
 	r.Set, first = w.set.PutAll(context, w.stamp.Actor, w.writes)

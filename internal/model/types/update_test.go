@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -132,7 +133,7 @@ func TestSets(t *testing.T) {
 	exchange(a, b, "set new=") // a delete removes what it has seen
 	a.srem(1, "new")
 	a.shows("none")
-	if !a.set.IsGone(a.wall) {
+	if !expiry.IsGone(a.set, a.wall) {
 		t.Errorf("an empty set is not forgotten: %s", describe(a.set))
 	}
 	a.hset(1, "f", "v") // another type can follow
@@ -231,7 +232,7 @@ func TestMapEnds(t *testing.T) {
 	exchange(a, b, "map n=5 x=1 y=2")
 	a.wall = 1000
 	a.shows("none")
-	if !a.set.IsGone(1000) {
+	if !expiry.IsGone(a.set, 1000) {
 		t.Errorf("it is not forgotten: %s", describe(a.set))
 	}
 }
@@ -293,7 +294,7 @@ func TestCountAfterADroppedEndStays(t *testing.T) {
 	a, _ := replicas(t)
 	a.write(version.Write{Data: []byte("5"), Expires: 1000})
 	u := Update{Type: Value, Changes: []Change{{Action: Add, Number: 1}}}
-	result, code := u.Apply(a.set.Drop(2000), Stamp{Actor: a.actor(), Wall: 500, Lives: true, Unsure: true})
+	result, code := u.Apply(expiry.Drop(a.set, 2000), Stamp{Actor: a.actor(), Wall: 500, Lives: true, Unsure: true})
 	if code != contract.CodeOK {
 		t.Fatal(code)
 	}

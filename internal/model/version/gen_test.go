@@ -92,15 +92,12 @@ func genClock(t *rapid.T) Clock {
 	return c
 }
 
-// endOfLife is the time of all versions of the kind End.
-const endOfLife = 2
-
 // versionOf returns a version for a dot. It is always the same, so that random sets never conflict.
 func versionOf(d Dot) Version {
 	v := Version{Dot: d, Timestamp: -int64(d.Counter), WriteID: WriteID{byte(d.Counter)}}
 	v.Kind = Kind(d.Counter % 5 % 3)
 	if d.Counter == 5 {
-		v.Kind, v.Tombstone, v.Life, v.Expires = End, true, 7, endOfLife
+		v.Kind, v.Tombstone, v.Life, v.Expires = End, true, 7, 2
 		return v
 	}
 	if v.Kind == Part && d.Counter%3 != 0 {
@@ -148,7 +145,18 @@ func genSiblings(t *rapid.T) Siblings {
 			s.Versions = append(s.Versions, versionOf(d))
 		}
 	}
-	return withSource(t, s.Drop(int64(rapid.IntRange(0, 6).Draw(t, "dropped until"))))
+	return withSource(t, dropped(s, int64(rapid.IntRange(0, 6).Draw(t, "dropped until"))))
+}
+
+// dropped returns s without the data of the versions whose own expiry is not after a time.
+func dropped(s Siblings, at int64) Siblings {
+	versions := slices.Clone(s.Versions)
+	for i := range versions {
+		if v := &versions[i]; !v.Tombstone && v.Expires != 0 && v.Expires <= at {
+			v.Dropped, v.Data = true, nil
+		}
+	}
+	return Siblings{Clock: s.Clock, Versions: versions}
 }
 
 func sortedDots(s dotSet) []Dot { return slices.SortedFunc(maps.Keys(s), Dot.Compare) }

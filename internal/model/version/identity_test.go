@@ -55,7 +55,7 @@ func TestIdentityExcludesData(t *testing.T) {
 		t.Errorf("the identities have %d and %d bytes; want equal ones that do not depend on the data", len(a), len(b))
 	}
 	ends, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Data: []byte("x"), Expires: 5})
-	if a, b := ends.AppendIdentity(nil), ends.Drop(5).AppendIdentity(nil); !bytes.Equal(a, b) {
+	if a, b := ends.AppendIdentity(nil), dropped(ends, 5).AppendIdentity(nil); !bytes.Equal(a, b) {
 		t.Error("a value has another identity when its data was dropped")
 	}
 	gone, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Tombstone: true})

@@ -17,7 +17,7 @@ type Version struct {
 	Dot       Dot
 	WriteID   WriteID // of the client's write; zero if there is none
 	Timestamp int64   // wall clock of the coordinator in Unix nanoseconds; only informative
-	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never. See Resolved.
+	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never. See expiry.Key.ExpiryOf.
 	Tombstone bool    // the write was a delete, or has set an end; Data is empty
 	Dropped   bool    // the value has ended, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
@@ -129,7 +129,7 @@ func (v *Version) IsLive() bool { return !v.Tombstone && !v.Dropped }
 // IsDelete reports whether v is the tombstone of a delete or removal.
 func (v *Version) IsDelete() bool { return v.Tombstone && v.Kind != End }
 
-// Live returns the versions that have values, sorted by dot. They may have ended; see ReadAt.
+// Live returns the versions that have values, sorted by dot. They may have ended; see expiry.ReadAt.
 func (s Siblings) Live() []Version {
 	live := 0
 	for i := range s.Versions {
@@ -166,6 +166,19 @@ func (s Siblings) Equal(o Siblings) bool {
 		}
 	}
 	return s.Clock.Equal(o.Clock)
+}
+
+// Stores reports whether s is the same set as o, with all data that o has.
+func (s Siblings) Stores(o Siblings) bool {
+	if len(s.Versions) != len(o.Versions) || !s.Clock.Equal(o.Clock) {
+		return false
+	}
+	for i := range s.Versions {
+		if a, b := &s.Versions[i], &o.Versions[i]; !a.sameWrite(b) || a.Dropped && !b.Dropped {
+			return false
+		}
+	}
+	return true
 }
 
 // sameEncoding reports whether the encodings of both sets are known and equal. Then the sets are

@@ -41,7 +41,7 @@ func TestWithoutUnused(t *testing.T) {
 
 func TestShape(t *testing.T) {
 	set, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Data: []byte("v"), Expires: 1})
-	if a, b := set.Shape(), set.Drop(1).Shape(); len(a.Versions[0].Data) > 0 || !a.Equal(b) || !a.Clock.Equal(set.Clock) {
+	if a, b := set.Shape(), dropped(set, 1).Shape(); len(a.Versions[0].Data) > 0 || !a.Equal(b) || !a.Clock.Equal(set.Clock) {
 		t.Errorf("the shape of %v is %v, and %v without data", set, a, b)
 	}
 }

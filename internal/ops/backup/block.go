@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -61,10 +62,8 @@ func RecordOf(key core.Key, set version.Siblings, at int64) Record {
 		}
 		set = values
 	}
-	for i := range set.Versions {
-		if v := &set.Versions[i]; isLive(v, at) {
-			r.Values = append(r.Values, Value{Data: v.Data, Timestamp: v.Timestamp, Expires: v.Expires})
-		}
+	for _, v := range expiry.ReadAt(set, at).Live() {
+		r.Values = append(r.Values, Value{Data: v.Data, Timestamp: v.Timestamp, Expires: v.Expires})
 	}
 	return r
 }
@@ -72,18 +71,20 @@ func RecordOf(key core.Key, set version.Siblings, at int64) Record {
 // Digest returns a hash of the dots that have values at a time, and of those that set their ends. Two states of a
 // key with equal digests have the same values, because a dot is used once. It is 0 if there are no values.
 func Digest(set version.Siblings, at int64) uint64 {
-	set = set.Resolved()
+	k := expiry.Of(set)
 	var memory [128]byte
 	b := memory[:0]
-	lives := livesOf(set, at)
+	isLive := func(v *version.Version) bool { return v.IsLive() && !k.HasExpired(v, at) }
 	for i := range set.Versions {
-		if v := &set.Versions[i]; isLive(v, at) || v.Kind == version.End && slices.Contains(lives, v.Life) {
+		v := &set.Versions[i]
+		holdsFor := func(o version.Version) bool { return o.LifeOf() == v.Life && isLive(&o) }
+		if isLive(v) || v.Kind == version.End && slices.ContainsFunc(set.Versions, holdsFor) {
 			b = append(append(b, v.Dot.Actor.Node...), 0) // no node ID has a zero byte
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Start)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Seq)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Counter)
 			if v.Born != 0 { // its expiry may be that of an emptied life
-				b = binary.LittleEndian.AppendUint64(b, uint64(v.Expires))
+				b = binary.LittleEndian.AppendUint64(b, uint64(k.ExpiryOf(v)))
 			}
 		}
 	}
@@ -92,21 +93,6 @@ func Digest(set version.Siblings, at int64) uint64 {
 	}
 	return max(1, xxhash.Sum64(b))
 }
-
-// livesOf returns the lives that have values at a time, if the key has named lives or ends.
-func livesOf(set version.Siblings, at int64) (lives []version.Life) {
-	if !set.HasLives() {
-		return nil
-	}
-	for i := range set.Versions {
-		if v := &set.Versions[i]; isLive(v, at) && !slices.Contains(lives, v.LifeOf()) {
-			lives = append(lives, v.LifeOf())
-		}
-	}
-	return lives
-}
-
-func isLive(v *version.Version, at int64) bool { return v.IsLive() && !v.Ended(at) }
 
 // AppendBlock appends a block as a frame.
 //

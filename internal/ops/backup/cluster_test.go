@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -133,7 +134,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 	set := c.sets[q.Key.String()]
 	switch q.Op {
 	case core.OpGet:
-		set = set.ReadAt(time.Now().UnixNano())
+		set = expiry.ReadAt(set, time.Now().UnixNano())
 		if len(set.Live()) == 0 {
 			return core.Result{Code: core.CodeNotFound, Set: set, Context: set.Clock}
 		}

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -52,7 +53,7 @@ func genSet(t *rapid.T) version.Siblings {
 		s, _ = s.Put(seen, genActor(t), w)
 	}
 	if rapid.Bool().Draw(t, "has ended") {
-		return s.Drop(rapid.Int64().Draw(t, "dropped until"))
+		return expiry.Drop(s, rapid.Int64().Draw(t, "dropped until"))
 	}
 	return s
 }
@@ -313,7 +314,7 @@ func TestLivesRoundTrip(t *testing.T) {
 		{Kind: version.Part, Life: 1<<63 | 7, Data: []byte("x")},
 		{Kind: version.End, Life: 1<<63 | 7, Tombstone: true, Expires: 100},
 	})
-	for _, want := range []version.Siblings{set, set.Drop(100)} {
+	for _, want := range []version.Siblings{set, expiry.Drop(set, 100)} {
 		for i, v := range versionsOf(want) {
 			got, err := v.version()
 			if err != nil || !reflect.DeepEqual(got, want.Versions[i]) {

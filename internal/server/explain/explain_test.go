@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -98,7 +99,7 @@ func TestExplainCountsMissingChanges(t *testing.T) {
 // Nodes drop expired values at different times. A dropped copy is no empty value, and no difference.
 func TestExplainOfExpiredValues(t *testing.T) {
 	set := expiring(100, 200, 0)
-	full, dropped := setOf(set, 150), setOf(set.Drop(150), 150)
+	full, dropped := setOf(set, 150), setOf(expiry.Drop(set, 150), 150)
 	if full.Digest != dropped.Digest || setOf(expiring(100, 201, 0), 150).Digest == full.Digest {
 		t.Errorf("the digests are %s and %s", full.Digest, dropped.Digest)
 	}

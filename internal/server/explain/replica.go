@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -72,14 +73,14 @@ func setOf(set version.Siblings, now int64) Set {
 		out.Dots = append(out.Dots, dotOf(d))
 	}
 	if !set.IsEmpty() {
-		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(set.Drop(math.MaxInt64).DropHidden(math.MaxInt64).AppendBinary(nil)))
+		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(expiry.DropHidden(expiry.Drop(set, math.MaxInt64), math.MaxInt64).AppendBinary(nil)))
 	}
-	resolved := set.Resolved()
+	key := expiry.Of(set)
 	for i, at := range listed {
-		v := &resolved.Versions[at]
+		v := &set.Versions[at]
 		out.Siblings[i] = Sibling{
-			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(), Expires: optionalTime(v.Expires),
-			Tombstone: v.Tombstone, SetsEnd: v.Kind == version.End, Ended: v.Ended(now), Dropped: v.Dropped, Bytes: len(v.Data),
+			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(), Expires: optionalTime(key.ExpiryOf(v)),
+			Tombstone: v.Tombstone, SetsEnd: v.Kind == version.End, Ended: key.HasExpired(v, now), Dropped: v.Dropped, Bytes: len(v.Data),
 		}
 		if !v.WriteID.IsZero() {
 			out.Siblings[i].WriteID = v.WriteID.String()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,8 +23,8 @@ func ending(ends ...int64) (s version.Siblings) {
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// expiry returns the end that a put with this query has, or the message of the error.
-func expiry(t *testing.T, query string) (end time.Time, refused string) {
+// expiryOf returns the end that a put with this query has, or the message of the error.
+func expiryOf(t *testing.T, query string) (end time.Time, refused string) {
 	t.Helper()
 	f := &fake{result: core.Result{Code: core.CodeOK}}
 	w := call(t, f, http.MethodPut, "/v1/kv/k?"+query, "v")
@@ -43,13 +44,13 @@ func TestTTL(t *testing.T) {
 		"1ns": 1, "36500d": 36500 * 24 * time.Hour,
 	} {
 		before := time.Now()
-		end, refused := expiry(t, "ttl="+url.QueryEscape(value))
+		end, refused := expiryOf(t, "ttl="+url.QueryEscape(value))
 		if refused != "" || end.Before(before.Add(want)) || end.After(time.Now().Add(want)) {
 			t.Errorf("%q: it ends after %v, %s", value, end.Sub(before), refused)
 		}
 	}
 	for _, value := range []string{"", "30", "0", "0s", "0d", "-1h", "-7d", "soon", "7 d", "d", "36501d", "99999999999999999999d", "900000h", "1e9h"} {
-		if _, refused := expiry(t, "ttl="+url.QueryEscape(value)); !strings.Contains(refused, "such as 90s, 30m, 12h or 7d, above 0 and at most 100 years") {
+		if _, refused := expiryOf(t, "ttl="+url.QueryEscape(value)); !strings.Contains(refused, "such as 90s, 30m, 12h or 7d, above 0 and at most 100 years") {
 			t.Errorf("%q: %q", value, refused)
 		}
 	}
@@ -62,7 +63,7 @@ func TestExpires(t *testing.T) {
 		day.In(time.FixedZone("", 3600)).Format(time.RFC3339), itoa(day.Unix()), " " + itoa(day.Unix()),
 	} {
 		for _, query := range []string{url.QueryEscape(value), strings.ReplaceAll(value, " ", "%20")} { // a plus means a space
-			if end, refused := expiry(t, "expires="+query); refused != "" || !end.Equal(day) {
+			if end, refused := expiryOf(t, "expires="+query); refused != "" || !end.Equal(day) {
 				t.Errorf("%q: it ends at %v, %s; want %v", query, end, refused, day)
 			}
 		}
@@ -72,11 +73,11 @@ func TestExpires(t *testing.T) {
 		"0": "is past", "-1": "is past", "1": "is past", "2020-01-31T10:00:00Z": "is past; the clock of this node shows 20",
 		"2999-01-31T10:00:00Z": "within 100 years", itoa(day.UnixMilli()): "within 100 years",
 	} {
-		if _, refused := expiry(t, "expires="+url.QueryEscape(value)); !strings.Contains(refused, says) {
+		if _, refused := expiryOf(t, "expires="+url.QueryEscape(value)); !strings.Contains(refused, says) {
 			t.Errorf("%q: %q; want %q", value, refused, says)
 		}
 	}
-	if _, refused := expiry(t, "ttl=1h&expires="+itoa(day.Unix())); !strings.Contains(refused, "use one of them") {
+	if _, refused := expiryOf(t, "ttl=1h&expires="+itoa(day.Unix())); !strings.Contains(refused, "use one of them") {
 		t.Errorf("both: %q", refused)
 	}
 }
@@ -109,7 +110,7 @@ func TestEndIsShown(t *testing.T) {
 	if w.Code != http.StatusMultipleChoices || !strings.Contains(w.Body.String(), want) {
 		t.Errorf("%d: %s", w.Code, w.Body)
 	}
-	w = call(t, &fake{result: found(ending(end).ReadAt(end))}, "GET", "/v1/kv/k", "")
+	w = call(t, &fake{result: found(expiry.ReadAt(ending(end), end))}, "GET", "/v1/kv/k", "")
 	if w.Code != http.StatusNotFound || w.Header().Get(HeaderContext) == "" {
 		t.Errorf("an ended value: %d %v", w.Code, w.Header())
 	}

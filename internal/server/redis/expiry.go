@@ -2,6 +2,7 @@ package redis
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -29,7 +30,7 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 		return
 	}
 	r.then = func(r *request) {
-		expired := r.typ() == types.None && types.HasContent(r.result.Set, true)
+		expired := r.typ() == types.None && expiry.HasContent(r.result.Set, true)
 		r.result.Set = version.Siblings{} // the reply is that of the get
 		if expired {
 			remove(r)
@@ -59,7 +60,7 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 		c.read(func(r *request) {
 			switch {
 			case r.typ() == types.None:
-				if e.IsPast(now()) && unconditional && types.HasContent(r.result.Set, false) {
+				if e.IsPast(now()) && unconditional && expiry.HasContent(r.result.Set, false) {
 					r.removeAt(e, false)
 				}
 			case !only.Allow(types.Ends(r.result.Set, now()), e.At):

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -21,7 +22,7 @@ func del(c *call, args [][]byte) {
 	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
 	removeFound := func(r *request) {
-		if r.typ() == types.None && !types.HasContent(r.result.Set, false) {
+		if r.typ() == types.None && !expiry.HasContent(r.result.Set, false) {
 			return
 		}
 		deleted(r)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -238,7 +239,7 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 // missing key.
 func TestDeleteOfExpiredKey(t *testing.T) {
 	expired := withValue("v", 1)
-	missing := core.Result{Code: core.CodeNotFound, Set: expired.Set.ReadAt(2)}
+	missing := core.Result{Code: core.CodeNotFound, Set: expiry.ReadAt(expired.Set, 2)}
 	for command, reply := range map[string]string{"DEL k": ":0", "EXPIRE k -1": ":0", "GETDEL k": "$-1", "GETEX k EXAT 1": "$-1"} {
 		withStepper(t, func(b *stepper) {
 			b.send(command)

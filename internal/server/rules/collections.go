@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 )
 
 // firstSearchRows is how many rows the search for a row that exists reads at first. It doubles them with each request.
@@ -39,7 +40,7 @@ func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch)
 	s.done = page.Done
 }
 
-func (w *walk) exists(row core.Item) bool { return row.Set.Exists(w.now) }
+func (w *walk) exists(row core.Item) bool { return expiry.Exists(row.Set, w.now) }
 
 func (s *stretch) addCollection(c core.Collection) {
 	s.Keys, s.mark = append(s.Keys, []byte(c.Name())), markBehind(c)

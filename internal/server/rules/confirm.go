@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 )
 
 // maxWritesAtOnce limits the writes of one call that run at once. They share syncs, and leave room for other clients.
@@ -37,7 +38,7 @@ func (b confirmingBackend) Do(ctx context.Context, q *core.Request, timeout time
 	}
 	var writes []*core.Request
 	for _, it := range result.UnconfirmedItems {
-		if !it.Set.Exists(time.Now().UnixNano()) {
+		if !expiry.Exists(it.Set, time.Now().UnixNano()) {
 			confirmation := core.Confirmation(it.Key, it.Set.Clock)
 			confirmation.Options = b.options
 			writes = append(writes, confirmation)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -323,14 +324,16 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 	}
 	page := s.result.Page
 	// With the context of such a key, the client could replace a value that it was not shown.
-	needsClock := func(it core.Item) bool { return it.Set.DependsOnTime() && !it.Key.IsRow() && !w.tie.AgreesOn(it.Set) }
+	needsClock := func(it core.Item) bool {
+		return expiry.DependsOnTime(it.Set) && !it.Key.IsRow() && !w.tie.AgreesOn(it.Set)
+	}
 	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, needsClock) {
 		s.result = core.Result{Code: core.CodeWrongClock}
 		return
 	}
 	for i := range page.Items {
 		switch it := &page.Items[i]; {
-		case !it.Set.Exists(w.now), it.Key.IsRow():
+		case !expiry.Exists(it.Set, w.now), it.Key.IsRow():
 		case !w.query.Values:
 			s.Keys = append(s.Keys, it.Key.Bytes())
 		default:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -127,7 +128,7 @@ func (c durabilityChecker) checkKeptRemoved(p *process, kept *keptRecords) {
 	c.verify(func() {
 		c.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) {
 			for _, v := range set.Versions {
-				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !set.IsGone(int64(epoch+c.endedBy())) {
+				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !expiry.IsGone(set, int64(epoch+c.endedBy())) {
 					c.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
 				}
 			}

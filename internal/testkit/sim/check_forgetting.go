@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -55,7 +56,7 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 		c.report.Stats.ReapedUnderFaults++
 	}
 	c.trace.printf(c.now, "  %v reaps %s: %v", p.id, k.key, set.Clock)
-	if !set.IsGone(int64(epoch + c.now)) {
+	if !expiry.IsGone(set, int64(epoch+c.now)) {
 		c.fail("forgetting", "%v removes %s, which it owns and which still has values: %v", p.id, k.key, set.Clock)
 	}
 	layouts := v.Layouts.Live

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -197,7 +198,7 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 	// An owner that has missed a delete removes a value that has ended beside the deleted one. The others keep it. An owner
 	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
-		set = set.WithoutEnded(int64(epoch + c.endedBy())).Shape()
+		set = expiry.WithoutExpired(set, int64(epoch+c.endedBy())).Shape()
 		set.Versions = slices.DeleteFunc(set.Versions, k.isOfRemovedLife)
 		return set
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
@@ -96,7 +97,7 @@ func (k *keyHistory) ended(by time.Duration) (gone audit.Set) {
 
 // endedIn returns the mints of a set that have ended by a time, also by an end that a later write has given their key.
 func (k *keyHistory) endedIn(set version.Siblings, by time.Duration) (gone audit.Set) {
-	for _, v := range set.ReadAt(int64(epoch + by)).Versions {
+	for _, v := range expiry.ReadAt(set, int64(epoch+by)).Versions {
 		if i, ok := k.At(v.Dot); ok && !v.IsLive() {
 			gone.Add(i)
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -119,13 +119,13 @@ func (h *history) noteEvicted(p *process, k *keyHistory, set *version.Siblings, 
 			k.mints[at].write.evicted = true
 		}
 	}
-	spans := set.Spans(nil)
-	if !isMinted || len(spans.Expiries(nil, int64(h.wall(p)))) < 2*types.KeptLives {
+	key := expiry.Of(*set)
+	if !isMinted || len(key.Expiries(nil, int64(h.wall(p)))) < 2*expiry.KeptLives {
 		return
 	}
 	for i := range k.mints {
 		m := &k.mints[i]
-		if l := spans.Find(m.life); set.Clock.Covers(m.dot) && (l == nil || !l.HasContent) {
+		if l := key.Find(m.life); set.Clock.Covers(m.dot) && (l == nil || !l.HasContent) {
 			m.write.evicted = true
 		}
 	}

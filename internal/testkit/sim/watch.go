@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -205,9 +206,9 @@ func (t *watcher) applyRows(e *core.Events, n int) {
 		}
 		w.emit(watched{t.node, k, it.Set})
 		if it.Set.Hides() { // the watcher is not shown hidden content
-			it.Set = it.Set.ReadAt(int64(epoch + w.now))
+			it.Set = expiry.ReadAt(it.Set, int64(epoch+w.now))
 		} else {
-			it.Set = it.Set.Resolved()
+			it.Set = resolved(it.Set)
 		}
 		t.unrecorded[k.index], t.ahead[k.index] = t.watch.OnlyCurrent, false
 		if t.has[k.index] = it.Set; !e.Listing {
@@ -215,6 +216,15 @@ func (t *watcher) applyRows(e *core.Events, n int) {
 		}
 	}
 	w.trace.printf(w.now, "  a watcher of %s gets %d of %d rows from %v; reset %v, current %v", t.watch.Collection.Name(), n, len(e.Items), e.Cursor.Sources, e.Reset, e.Current)
+}
+
+// resolved returns a set in which each version has the expiry that holds for it.
+func resolved(set version.Siblings) version.Siblings {
+	key, versions := expiry.Of(set), slices.Clone(set.Versions)
+	for i := range versions {
+		versions[i].Expires = key.ExpiryOf(&versions[i])
+	}
+	return version.Siblings{Clock: set.Clock, Versions: versions}
 }
 
 // applyCursor takes the cursor that follows the rows.
@@ -238,7 +248,7 @@ func (t *watcher) compare(source *process) {
 		if t.ahead[k.index] && isAhead(t.has[k.index], source.latest[k.index]) {
 			continue
 		}
-		has, stored := t.has[k.index].Live(), source.latest[k.index].Resolved().Live()
+		has, stored := t.has[k.index].Live(), resolved(source.latest[k.index]).Live()
 		lacks := func(list []version.Version, v version.Version) bool {
 			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
 		}
@@ -248,7 +258,7 @@ func (t *watcher) compare(source *process) {
 			w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
 		}
 		if i := slices.IndexFunc(stored, func(v version.Version) bool {
-			return lacks(has, v) && !v.Ended(int64(epoch+w.now))
+			return lacks(has, v) && (v.Expires == 0 || v.Expires > int64(epoch+w.now))
 		}); i >= 0 {
 			w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
 		}

@@ -1,0 +1,120 @@
+package expiry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Longest returns the life that changes continue, of the visible ones with their expiries: the one that lasts longest. In a tie it
+// prefers the life that has this expiry itself, and then the older one.
+func (w *View) Longest(visible map[version.Life]int64) (best version.Life) {
+	for name, expires := range visible {
+		order := cmp.Compare(uint64(visible[best]-1), uint64(expires-1)) // 0, which means never, becomes the highest
+		if a, b := w.Find(name), w.Find(best); w.Hides && best != 0 {
+			order = cmp.Or(order, cmp.Compare(b.Own, a.Own), cmp.Compare(a.Born, b.Born))
+		}
+		if best == 0 || cmp.Or(order, cmp.Compare(name, best)) < 0 {
+			best = name
+		}
+	}
+	return best
+}
+
+// NextBirth returns the birth of a life that begins at a wall time. It is later than the births of the other lives.
+func (w *View) NextBirth(wall int64) int64 { return max(wall, w.latestBirth(w.At)+1, bornUnknown+1) }
+
+// WasEmptied reports whether a set or map that is missing has lost its members before its expiry. Its next life must then say that
+// it never expires. Otherwise a concurrent addition to the emptied life would give the old TTL to the new one.
+func (w *View) WasEmptied() bool {
+	lasts := func(l Life) bool { return l.Name.IsCollection() && l.Expires > w.At }
+	return slices.ContainsFunc(w.Lives, lasts) && !bug.On(bug.JoinEmptied)
+}
+
+// Links returns a link for each life that loses members in a change, and the links that these replace. Other lives may have their expiry
+// from such a life. Even without members, it then expires together with the overlapping lives that were born until the link's Timestamp.
+// born is the birth of the life that the change begins, or 0.
+func (w *View) Links(set version.Siblings, write version.WriteID, shrunk []version.Life, born int64) (links []version.Write, replaced []version.Dot) {
+	lives, until, hasTTL := 0, born, false
+	if born != 0 {
+		lives++
+	}
+	for _, l := range w.Lives {
+		if l.matters() && l.Name.IsCollection() {
+			lives++
+			until, hasTTL = max(until, l.Born), hasTTL || l.Own != 0
+		}
+	}
+	if lives < 2 || !hasTTL || bug.On(bug.NoLinks) {
+		return nil, nil
+	}
+	for _, name := range shrunk {
+		l := w.Find(name)
+		if l.linkedUntil >= until {
+			continue
+		}
+		for i := range set.Versions {
+			if v := &set.Versions[i]; v.IsLink() && v.Life == name {
+				replaced = append(replaced, v.Dot)
+			}
+		}
+		links = append(links, version.Write{ID: write, Tombstone: true, Kind: version.End, Life: name, Born: l.Born, Timestamp: until, Expires: l.Own})
+	}
+	return links, replaced
+}
+
+// Expire returns the set with a copy of an expiry version for each of the visible lives. It replaces only expiry versions.
+func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.Actor, write version.Write) version.Siblings {
+	for _, l := range w.Lives { // an emptied life extends the others through its link, or when a concurrent addition arrives
+		if w.Hides && !l.HasContent && l.Own > max(w.At, write.Expires) {
+			lives = append(lives, l.Name)
+		}
+	}
+	replaced := w.SurplusExpiries(set)
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Kind == version.End && !v.IsLink() && slices.Contains(lives, v.Life) {
+			replaced = append(replaced, *v)
+		}
+	}
+	writes := make([]version.Write, len(lives))
+	for i, name := range lives {
+		writes[i] = write
+		writes[i].Life = name
+	}
+	set, _ = set.PutAll(version.DotsOf(replaced), actor, writes)
+	return set
+}
+
+// KeepExpiries returns the result of a put or delete with the expiry versions that the key had before, up to MaxPastExpiries.
+// They still hold for the versions that the write has not seen (scenario end-stays).
+func KeepExpiries(set, before version.Siblings) version.Siblings {
+	all := slices.Clip(set.Versions) // so that append copies them
+	for i := range before.Versions {
+		if v := &before.Versions[i]; v.Kind == version.End && set.Clock.Covers(v.Dot) {
+			all = append(all, *v)
+		}
+	}
+	if len(all) == len(set.Versions) || bug.On(bug.ReplaceEnds) {
+		return set
+	}
+	slices.SortFunc(all, func(a, b version.Version) int { return a.Dot.Compare(b.Dot) })
+	out := version.Siblings{Clock: set.Clock, Versions: slices.CompactFunc(all, func(a, b version.Version) bool { return a.Dot == b.Dot })}
+	k := Of(out)
+	surplus := version.DotsOf(k.SurplusExpiries(out))
+	out.Versions = slices.DeleteFunc(out.Versions, func(v version.Version) bool { return surplus.Covers(v.Dot) })
+	return out
+}
+
+// AfterDropped returns the time for the versions of a change: wall, unless the clock is behind an expiry whose data was
+// dropped. Then it is just after that expiry, because a count from before it would expire with it.
+func AfterDropped(set version.Siblings, wall int64) int64 {
+	k := Of(set)
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Dropped {
+			wall = max(wall, k.ExpiryOf(v)+1)
+		}
+	}
+	return wall
+}

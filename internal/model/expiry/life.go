@@ -1,0 +1,186 @@
+package expiry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// UsualLives is enough for the lives of most keys. So many are kept on the stack.
+const UsualLives = 16
+
+// Key has the lives of a key. It does not depend on the time. Its methods take only versions of the set that it was made of.
+type Key struct {
+	Lives []Life // empty if the key does not hide and no version names a life
+	Hides bool   // expired members, fields and shares keep their data; Lives is in the order of births
+}
+
+// Life describes one life of a key. Like all times of this package, its times are in Unix nanoseconds.
+type Life struct {
+	Name version.Life
+	Born int64
+	// Own is the expiry that clients have given to this life, and Expires the one that holds. 0 means never.
+	Own, Expires int64
+	HasContent   bool // false if only expiry versions and links are left
+
+	hasExpiry, hasPut bool
+	linkedUntil       int64 // the timestamp of its latest link, or 0; see View.Links
+	written           int64 // the latest timestamp of its content
+}
+
+// Of returns the lives of a set. It is small enough to be inlined, which keeps them on the caller's stack.
+func Of(set version.Siblings) Key { return collect(set, false, make([]Life, 0, UsualLives)) }
+
+// collect is Of with the memory of room. willHide is set for a write after which the set hides.
+func collect(set version.Siblings, willHide bool, room []Life) Key {
+	if !willHide && !set.HasLives() {
+		return Key{}
+	}
+	k := Key{Lives: room, Hides: willHide || set.Hides()}
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if v.IsDelete() {
+			continue
+		}
+		name := v.LifeOf()
+		l := k.Find(name)
+		if l == nil {
+			k.Lives = append(k.Lives, Life{Name: name, Born: bornUnknown})
+			l = &k.Lives[len(k.Lives)-1]
+		}
+		l.add(v)
+	}
+	if k.Hides && len(k.Lives) > 1 && !bug.On(bug.LivesExpireAlone) {
+		slices.SortFunc(k.Lives, func(a, b Life) int { return cmp.Or(cmp.Compare(a.began(), b.began()), cmp.Compare(a.Name, b.Name)) })
+		joinSetsAndMaps(k.Lives)
+		joinCounters(k.Lives)
+	}
+	return k
+}
+
+// Find returns the life with a name, or nil.
+func (k *Key) Find(name version.Life) *Life {
+	for i := range k.Lives {
+		if k.Lives[i].Name == name {
+			return &k.Lives[i]
+		}
+	}
+	return nil
+}
+
+// add adds a version of the life. Expiry versions override the time in the other versions. Of concurrent ones the latest
+// time holds, and any time wins over "never".
+func (l *Life) add(v *version.Version) {
+	isExpiry := v.Kind == version.End && !v.IsLink()
+	switch {
+	case isExpiry && !l.hasExpiry:
+		l.hasExpiry, l.Own = true, v.Expires
+	case isExpiry || !l.hasExpiry:
+		l.Own = max(l.Own, v.Expires)
+	}
+	l.Expires, l.Born = l.Own, max(l.Born, v.Born)
+	switch {
+	case v.IsLink():
+		l.linkedUntil = max(l.linkedUntil, v.Timestamp)
+	case v.IsPut():
+		l.HasContent, l.hasPut, l.Born = true, true, max(l.Born, v.Timestamp)
+	case !isExpiry:
+		l.HasContent, l.written = true, max(l.written, v.Timestamp, v.Born)
+	}
+}
+
+func isPast(expires, at int64) bool { return expires != 0 && expires <= at }
+
+// matters reports whether the life has content or a link.
+func (l *Life) matters() bool { return l.HasContent || l.linkedUntil != 0 }
+
+// began returns when the life began, for comparisons with other lives. A set or map began before its expiry, even if a wrong clock has
+// given it a later birth. Otherwise it would overlap the lives after its expiry, and these would begin as expired.
+// Links are written and compared with Born itself.
+func (l *Life) began() int64 {
+	if l.Name.IsCollection() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
+		return l.Own - 1
+	}
+	return l.Born
+}
+
+// neverHadTTL reports whether no client has set or removed the TTL of the life. A put always does one of both.
+func (l *Life) neverHadTTL() bool { return l.Own == 0 && !l.hasExpiry && !l.hasPut }
+
+// joins reports whether the life of a set or map expires together with those that it overlaps. A life whose TTL was removed does not.
+func (l *Life) joins() bool {
+	mayExpire := l.Own != 0 || l.neverHadTTL() || bug.On(bug.JoinPersisted)
+	return l.Name.IsCollection() && l.Born != bornUnknown && l.matters() && mayExpire
+}
+
+// joinSetsAndMaps gives each group of overlapping lives of sets and maps its latest expiry.
+func joinSetsAndMaps(all []Life) {
+	for len(all) > 0 {
+		n, expires := firstGroup(all)
+		for i := range all[:n] {
+			if all[i].joins() {
+				all[i].Expires = expires
+			}
+		}
+		all = all[n:]
+	}
+}
+
+// firstGroup returns the index at which the second group begins, and the expiry of the first one.
+func firstGroup(all []Life) (n int, expires int64) {
+	var group Life
+	for i := range all {
+		l := &all[i]
+		if !l.joins() {
+			continue
+		}
+		wasEmptied := !group.HasContent && l.Born > group.linkedUntil
+		hadExpired := isPast(group.Expires, l.began()) || bug.On(bug.JoinOnlyFirst) && isPast(all[0].Expires, l.Born)
+		if group.matters() && (wasEmptied || hadExpired) {
+			return i, group.Expires
+		}
+		group.Expires = max(group.Expires, l.Own)
+		group.HasContent = group.HasContent || l.HasContent
+		group.linkedUntil = max(group.linkedUntil, l.linkedUntil)
+	}
+	return len(all), group.Expires
+}
+
+func (l *Life) isCounter() bool { return !l.Name.IsCollection() && l.HasContent }
+
+// joinCounters lets each life of a counter last as long as the older lives that it overlaps. A younger life extends no older one,
+// because the windows of a rate limiter in two datacentres would then never expire.
+func joinCounters(all []Life) {
+	var latest int64 // of the older lives
+	for i := range all {
+		l := &all[i]
+		if !l.isCounter() || l.Own == 0 || l.Born == bornUnknown {
+			continue
+		}
+		if l.Born < latest && !l.hasPut {
+			l.Expires = max(l.Own, latest)
+		}
+		if bug.On(bug.YoungerExtendsOlder) && l.Born < latest {
+			all[i-1].Expires = l.Expires
+		}
+		latest = max(latest, l.Own)
+	}
+	for i := range all {
+		if l := &all[i]; l.isCounter() && l.neverHadTTL() {
+			l.Expires = counterExpiryAt(all, l.written)
+		}
+	}
+}
+
+// counterExpiryAt returns the latest expiry of the lives that a counter had at a time, or else that of its next life.
+func counterExpiryAt(all []Life, at int64) (expires int64) {
+	for i := range all {
+		l := &all[i]
+		if l.isCounter() && l.Own > at && (l.Born <= at || expires == 0) {
+			expires = max(expires, l.Expires)
+		}
+	}
+	return expires
+}
