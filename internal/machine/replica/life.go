@@ -34,7 +34,7 @@ func nameLives(w *core.LocalWrite, known version.Siblings, actor version.Actor) 
 		w.Write.Life = version.OwnLife
 	default:
 		next := version.Dot{Actor: actor, Counter: known.Clock.Max(actor) + 1}
-		w.Write.Life, w.More = version.CollectionLife(next), slices.Clone(w.More)
+		w.Write.Life, w.More = version.SetOrMapLife(next), slices.Clone(w.More)
 		if w.Hides {
 			w.Write.Born = w.Wall
 		}

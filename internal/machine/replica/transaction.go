@@ -76,7 +76,7 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
 		return false
 	}
-	return !expiry.HasContent(t.set, s.If.Has(types.IfNoCollection))
+	return !expiry.HasContent(t.set, s.If.Has(types.IfNoSetOrMap))
 }
 
 // senderForesees reports whether the sender can tell from the snapshot that a step has failed. It cannot if an earlier step

@@ -80,7 +80,7 @@ func skipUnforeseen(t *testing.T) string {
 
 // B has extended a set that looks expired to A. DEL removes it there, and GETDEL, which is for values, does not.
 func TestTransactionDeletesHiddenContent(t *testing.T) {
-	for condition, want := range map[types.Condition]string{0: "", types.IfNoCollection: "member until 500"} {
+	for condition, want := range map[types.Condition]string{0: "", types.IfNoSetOrMap: "member until 500"} {
 		a, b := twoOwners(t)
 		failure := a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "member"), types.Step{Update: types.EndUpdate(), Expires: 100})
 		a.exchange(b)

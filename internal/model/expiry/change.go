@@ -29,7 +29,7 @@ func (w *View) NextBirth(wall int64) int64 { return max(wall, w.latestBirth(w.At
 // WasEmptied reports whether a set or map that is missing has lost its members before its expiry. Its next life must then say that
 // it never expires. Otherwise a concurrent addition to the emptied life would give the old TTL to the new one.
 func (w *View) WasEmptied() bool {
-	lasts := func(l Life) bool { return l.Name.IsCollection() && l.Expires > w.At }
+	lasts := func(l Life) bool { return l.Name.IsSetOrMap() && l.Expires > w.At }
 	return slices.ContainsFunc(w.Lives, lasts) && !bug.On(bug.JoinEmptied)
 }
 
@@ -42,7 +42,7 @@ func (w *View) Links(set version.Siblings, write version.WriteID, shrunk []versi
 		lives++
 	}
 	for _, l := range w.Lives {
-		if l.matters() && l.Name.IsCollection() {
+		if l.matters() && l.Name.IsSetOrMap() {
 			lives++
 			until, hasTTL = max(until, l.Born), hasTTL || l.Own != 0
 		}

@@ -100,7 +100,7 @@ func (l *Life) matters() bool { return l.HasContent || l.linkedUntil != 0 }
 // given it a later birth. Otherwise it would overlap the lives after its expiry, and these would begin as expired.
 // Links are written and compared with Born itself.
 func (l *Life) began() int64 {
-	if l.Name.IsCollection() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
+	if l.Name.IsSetOrMap() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
 		return l.Own - 1
 	}
 	return l.Born
@@ -112,7 +112,7 @@ func (l *Life) neverHadTTL() bool { return l.Own == 0 && !l.hasExpiry && !l.hasP
 // joins reports whether the life of a set or map expires together with those that it overlaps. A life whose TTL was removed does not.
 func (l *Life) joins() bool {
 	mayExpire := l.Own != 0 || l.neverHadTTL() || bug.On(bug.JoinPersisted)
-	return l.Name.IsCollection() && l.Born != bornUnknown && l.matters() && mayExpire
+	return l.Name.IsSetOrMap() && l.Born != bornUnknown && l.matters() && mayExpire
 }
 
 // joinSetsAndMaps gives each group of overlapping lives of sets and maps its latest expiry.
@@ -148,7 +148,7 @@ func firstGroup(all []Life) (n int, expires int64) {
 	return len(all), group.Expires
 }
 
-func (l *Life) isCounter() bool { return !l.Name.IsCollection() && l.HasContent }
+func (l *Life) isCounter() bool { return !l.Name.IsSetOrMap() && l.HasContent }
 
 // joinCounters lets each life of a counter last as long as the older lives that it overlaps. A younger life extends no older one,
 // because the windows of a rate limiter in two datacentres would then never expire.

@@ -88,7 +88,7 @@ func DependsOnTime(set version.Siblings) bool {
 // With onlyValues, sets and maps do not count.
 func HasContent(set version.Siblings, onlyValues bool) bool {
 	return !bug.On(bug.RemovalSkipsHidden) && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
-		return !v.Tombstone && (!onlyValues || !v.LifeOf().IsCollection())
+		return !v.Tombstone && (!onlyValues || !v.LifeOf().IsSetOrMap())
 	})
 }
 

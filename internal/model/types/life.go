@@ -19,7 +19,7 @@ func (w *writer) chooseLife() version.Life {
 	case w.content.typ == Value:
 		return version.ValueLife(next)
 	}
-	return version.CollectionLife(next)
+	return version.SetOrMapLife(next)
 }
 
 // chooseBirth sets the birth that the versions of a change get. They also get their life's own expiry, and not that of other lives.
@@ -38,7 +38,7 @@ func (w *writer) chooseBirth() {
 func (w *writer) linkLives(ttlFollows bool) {
 	hasContent := func(out version.Write) bool { return !out.Tombstone }
 	var born int64 // of the life that the change begins
-	if w.content.life == 0 && w.life.IsCollection() && slices.ContainsFunc(w.writes, hasContent) {
+	if w.content.life == 0 && w.life.IsSetOrMap() && slices.ContainsFunc(w.writes, hasContent) {
 		born = w.born
 	}
 	links, replaced := w.content.Links(w.set, w.stamp.ID, w.shrunk, born)

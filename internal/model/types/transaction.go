@@ -55,14 +55,14 @@ type Condition uint8
 
 // The tests. A missing key fails those of its TTL.
 const (
-	IfMissing      Condition = 1 << iota
-	IfExists                 // with any type
-	IfNoCollection           // the key is a value or a counter, or is missing
-	IfNoField                // the key lacks the first field that the step changes
-	IfTTL                    // the key has a TTL
-	IfNoTTL                  // it has none
-	IfLater                  // the step's expiry is later than that of the key
-	IfEarlier                // it is earlier, or the key has no TTL
+	IfMissing    Condition = 1 << iota
+	IfExists               // with any type
+	IfNoSetOrMap           // the key is a value or a counter, or is missing
+	IfNoField              // the key lacks the first field that the step changes
+	IfTTL                  // the key has a TTL
+	IfNoTTL                // it has none
+	IfLater                // the step's expiry is later than that of the key
+	IfEarlier              // it is earlier, or the key has no TTL
 
 	ifAnyTTL = IfTTL | IfNoTTL | IfLater | IfEarlier
 )
@@ -88,7 +88,7 @@ func (s *Step) Holds(set version.Siblings, at int64) bool {
 	switch typ := TypeOf(set, at); {
 	case typ == None:
 		return !s.If.Has(IfExists | ifAnyTTL)
-	case s.If.Has(IfMissing), s.If.Has(IfNoCollection) && typ != Value:
+	case s.If.Has(IfMissing), s.If.Has(IfNoSetOrMap) && typ != Value:
 		return false
 	case s.If.Has(IfNoField):
 		if _, found := ReadOnly(set, at, [][]byte{s.Update.Changes[0].Field}); len(found) > 0 {

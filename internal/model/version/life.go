@@ -28,11 +28,11 @@ func ValueLife(d Dot) Life {
 	return Life(xxhash.Sum64(b))&^setOrMapBit | hashedBit
 }
 
-// CollectionLife returns the name of the life of a set or map that begins with this dot.
-func CollectionLife(d Dot) Life { return ValueLife(d) | setOrMapBit }
+// SetOrMapLife returns the name of the life of a set or map that begins with this dot.
+func SetOrMapLife(d Dot) Life { return ValueLife(d) | setOrMapBit }
 
-// IsCollection reports whether l is the life of a set or map. Unnamed counts as one.
-func (l Life) IsCollection() bool { return l&setOrMapBit != 0 }
+// IsSetOrMap reports whether l is the life of a set or map. Unnamed counts as one.
+func (l Life) IsSetOrMap() bool { return l&setOrMapBit != 0 }
 
 // IsPut reports whether a put has written v. For a count without a name, only its data says so.
 func (v *Version) IsPut() bool { return !v.Tombstone && (v.Kind == Value || v.Life == OwnLife) }

@@ -20,7 +20,7 @@ func stepFuncOf(name string) stepFunc {
 	case "setnx":
 		return putStep(types.IfMissing)
 	case "getset":
-		return putStep(types.IfNoCollection)
+		return putStep(types.IfNoSetOrMap)
 	case "mset":
 		return putStep(0)
 	case "setex":
@@ -30,7 +30,7 @@ func stepFuncOf(name string) stepFunc {
 	case "del", "unlink":
 		return fixedStep(types.Step{Kind: types.StepDelete})
 	case "getdel":
-		return fixedStep(types.Step{Kind: types.StepDelete, If: types.IfNoCollection})
+		return fixedStep(types.Step{Kind: types.StepDelete, If: types.IfNoSetOrMap})
 	case "expire":
 		return expireStep(syntax.Seconds)
 	case "pexpire":
@@ -93,7 +93,7 @@ func setStep(args [][]byte, now int64) (types.Step, bool) {
 		s.If |= types.IfExists
 	}
 	if o.Get {
-		s.If |= types.IfNoCollection
+		s.If |= types.IfNoSetOrMap
 	}
 	return expiring(s, o.End, now), line == ""
 }
@@ -122,7 +122,7 @@ func expireStep(u syntax.Unit) stepFunc {
 
 func getexStep(args [][]byte, now int64) (types.Step, bool) {
 	end, line := syntax.ParseGetEx(args, now)
-	s := types.Step{Update: types.EndUpdate(), If: types.IfNoCollection}
+	s := types.Step{Update: types.EndUpdate(), If: types.IfNoSetOrMap}
 	if end.At == 0 {
 		s.If |= types.IfTTL
 	}
