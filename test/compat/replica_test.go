@@ -23,7 +23,7 @@ func contentOf(replica json.RawMessage, typ string, at time.Time) (c released.Co
 		return c, false, err
 	}
 	c = released.Content{Type: typ, Values: [][]byte{}}
-	if ends := types.Ends(set, at.UnixNano()); ends != 0 {
+	if ends := types.ExpiryOf(set, at.UnixNano()); ends != 0 {
 		c.Expires = timeText(ends)
 	}
 	if typ == released.Value {
@@ -76,7 +76,7 @@ func setOf(replica json.RawMessage) (set version.Siblings, err error) {
 		case "count":
 			one.Kind = version.Count
 		case "end":
-			one.Kind = version.End
+			one.Kind = version.Expiry
 		}
 		life, lifeErr := strconv.ParseUint(cmp.Or(v.Life, "0"), 16, 64)
 		one.Life, err = version.Life(life), cmp.Or(err, lifeErr)

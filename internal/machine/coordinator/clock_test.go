@@ -123,7 +123,7 @@ func TestForwardedChangeWithTTLHasALife(t *testing.T) {
 	m.Options.Overwrite, m.Options.Expires = true, int64(b.now.Wall+time.Minute)
 	b.forward(m, 1)
 	b.answerReads(0)
-	if set := b.take("b").Msg.(*core.Apply).Set; set.CountEnds() != 1 {
+	if set := b.take("b").Msg.(*core.Apply).Set; set.CountExpiries() != 1 {
 		t.Errorf("the key is %+v; want its expiry as a version of its own", set)
 	}
 }

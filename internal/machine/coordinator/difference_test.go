@@ -17,7 +17,7 @@ func persistLarge(t *testing.T, agreed core.Format, age time.Duration) (*bench, 
 	b.agreeOn(agreed)
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	stored, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: int64(b.now.Wall - age), Data: make([]byte, 1<<10)})
-	b.submit(b.update(true, types.None, types.Change{Action: types.End}))
+	b.submit(b.update(true, types.None, types.Change{Action: types.Expire}))
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: stored})
 	b.commit()
 	return b, b.take("b")

@@ -73,7 +73,7 @@ func (w *writing) isFollowedIn(set version.Siblings) bool {
 		newer := v.Timestamp > own.Timestamp
 		afterAnswer := newer && w.repeated && w.r.repeat() != core.RepeatUnanswered
 		switch {
-		case v.Kind == version.End: // those of earlier lives stay beside each put
+		case v.Kind == version.Expiry: // those of earlier lives stay beside each put
 			return v.Life == own.LifeOf()
 		case v.Life > version.OwnLife:
 			return v.Life == own.LifeOf() || afterAnswer

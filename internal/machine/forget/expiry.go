@@ -11,15 +11,15 @@ import (
 
 // Records is the due index of this shard, and the records in it. Package replica implements it.
 type Records interface {
-	// NextEnd returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if
+	// NextExpiry returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if
 	// none does.
-	NextEnd() int64
-	// DropEnded drops the data of values that have ended until a time, up to the limit. It returns the
+	NextExpiry() int64
+	// DropExpired drops the data of values that have ended until a time, up to the limit. It returns the
 	// bytes that it has read.
-	DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int)
-	// DropEndedRows is DropEnded for rows only. done is false if it must be called again.
-	DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
-	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropEndedRows.
+	DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int)
+	// DropExpiredRows is DropExpired for rows only. done is false if it must be called again.
+	DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropExpiredRows.
 	IsNearlyFull() bool
 	EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
@@ -103,7 +103,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
 	case x.clock.At(now) != core.ClockRight:
 		x.pause = now.Mono + clockPause
-	case x.records.NextEnd() <= until:
+	case x.records.NextExpiry() <= until:
 		x.drop(now, until, limit, out)
 	case x.records.IsNearlyFull() && now.Mono >= x.evictAt:
 		cost, done := x.records.EvictHidden(until, limit, out)
@@ -124,18 +124,18 @@ func (x *Expiry) releaseIfIdle(now core.Now) {
 
 // drop drops the next values that have ended until a time.
 func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
-	late := min(time.Duration(until-x.records.NextEnd()), endedLate)
+	late := min(time.Duration(until-x.records.NextExpiry()), endedLate)
 	if x.budget.onCredit && late >= catchUpAfter {
 		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
 	}
 	cost, rowsDone := 0, true
 	if late > endedTogether && now.Mono >= x.rowsAt {
-		if cost, rowsDone = x.records.DropEndedRows(until, limit, out); rowsDone {
+		if cost, rowsDone = x.records.DropExpiredRows(until, limit, out); rowsDone {
 			x.rowsAt = now.Mono + rowsInterval
 		}
 	}
 	if rowsDone {
-		cost += x.records.DropEnded(until, limit, out)
+		cost += x.records.DropExpired(until, limit, out)
 		x.rest = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
 	}
 	x.budget.charge(now.Mono, admission.MessageCost+cost)
@@ -163,7 +163,7 @@ func (x *Expiry) due() time.Duration {
 
 // dropDue returns when the next values are dropped.
 func (x *Expiry) dropDue() time.Duration {
-	end := x.records.NextEnd()
+	end := x.records.NextExpiry()
 	if end == math.MaxInt64 {
 		return core.Never
 	}

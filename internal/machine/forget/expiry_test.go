@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// endedScenarios are the counterexamples about clocks (internal/machine/replica/README.md, "Rules for values that end").
+// endedScenarios are the counterexamples about clocks (internal/machine/replica/README.md, "Rules for values that expire").
 func endedScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "ended-by-one-clock", Bug: bug.ForgetByOneClock, Run: endedByOneClock},

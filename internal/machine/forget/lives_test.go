@@ -46,7 +46,7 @@ func (c *cluster) wantLives(want int) string {
 func extendedInHint(t *testing.T, delay time.Duration) string {
 	t.Helper()
 	c := newCluster(t)
-	extended := c.update(c.changeAtOwners(increment(), time.Second), 2, types.EndUpdate(), 24*time.Hour)
+	extended := c.update(c.changeAtOwners(increment(), time.Second), 2, types.ExpireUpdate(), 24*time.Hour)
 	c.run(2 * time.Second)
 	c.changeAtOwners(increment(), 0)
 	c.run(delay)
@@ -63,7 +63,7 @@ func lifeExtendedInRound(t *testing.T) string { return extendedInHint(t, roundGa
 // lifeWithDelete: a hidden share records the delete of a share that has continued elsewhere.
 func lifeWithDelete(t *testing.T) string {
 	c := newCluster(t)
-	other := c.update(c.update(version.Siblings{}, 2, increment(), 0), 2, types.EndUpdate(), 0)
+	other := c.update(c.update(version.Siblings{}, 2, increment(), 0), 2, types.ExpireUpdate(), 0)
 	deleted, _ := other.PutAll(other.Clock, actor(1), types.Replace(other, other.Clock, version.Write{Tombstone: true}))
 	c.store(expiry.KeepExpiries(deleted, other), c.owners...)
 	c.changeAtOwners(increment(), time.Second)

@@ -67,7 +67,7 @@ func reapExtendedInHint(t *testing.T) string {
 	set := c.ending(0, time.Minute)
 	c.store(set, c.owners...)
 	extended, _ := set.Put(version.Clock{}, actor(2), version.Write{
-		Kind: version.End, Tombstone: true, Life: set.Versions[0].LifeOf(), Expires: int64(c.Time().Wall + 24*time.Hour),
+		Kind: version.Expiry, Tombstone: true, Life: set.Versions[0].LifeOf(), Expires: int64(c.Time().Wall + 24*time.Hour),
 	})
 	c.other.replica.Hint(c.Time(), &core.Hint{Key: newKey(c.key), Set: extended, Owner: c.owners[0].id}, false, &c.other.out)
 	c.collect(c.other)

@@ -41,7 +41,7 @@ func TestIdleExpiryHoldsNoSlot(t *testing.T) {
 	}
 	m.tracker.expiryCredit, m.skew = 0, 2*time.Hour
 	c.view()
-	for m.replica.DroppedValues() == 0 || m.replica.NextEnd() <= 1 {
+	for m.replica.DroppedValues() == 0 || m.replica.NextExpiry() <= 1 {
 		m.expiry.Tick(c.at(m), &m.out)
 		c.collect(m)
 	}

@@ -143,7 +143,7 @@ func changeRequest(typ types.Type, field string) core.Request {
 func TestCostOfJobs(t *testing.T) {
 	c, expires := newOwners(t), int64(2*time.Hour)
 	save := core.Request{Op: core.OpPut, Value: make([]byte, 1<<10), Options: core.Options{Overwrite: true, Expires: expires}}
-	extend := core.Request{Op: core.OpUpdate, Update: types.EndUpdate(), Options: core.Options{IfExists: true, Expires: expires + 1}}
+	extend := core.Request{Op: core.OpUpdate, Update: types.ExpireUpdate(), Options: core.Options{IfExists: true, Expires: expires + 1}}
 	remove := core.Request{Op: core.OpDelete, Options: core.Options{Overwrite: true, Previous: true, IfExists: true}}
 	for i := range 20 {
 		c.measure("cart", changeRequest(types.Map, fmt.Sprint("item", i)), 1)

@@ -186,7 +186,7 @@ func (r *Replica) writeHistory(p ring.Partition, a *arrivals, out *core.Out) {
 	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Value: a.encodeHistory()}, out)
 }
 
-// raiseFloor resets the watchers of a collection that have not seen the delete or the end of a row that is removed.
+// raiseFloor resets the watchers of a collection that have not seen the delete or the expiry of a row that is removed.
 func (r *Replica) raiseFloor(p ring.Partition, a *arrivals, collection ring.Position, number uint64, out *core.Out) {
 	if a.floors == nil {
 		a.floors = make([]uint64, floors)
@@ -238,7 +238,7 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		r.followChanges(p, m, answer, out)
 	}
 	if !m.Compares() && !resends && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
-		answer.Through, answer.Current, answer.NextEnd = a.latest(), true, r.due.ends[int(p)/r.config.Shards]
+		answer.Through, answer.Current, answer.NextEnd = a.latest(), true, r.due.expiries[int(p)/r.config.Shards]
 		answer.Root, _ = r.Content(p)
 	}
 	if a.changedIn > r.rows.durable {

@@ -21,18 +21,18 @@ const never = expiry.Never
 // from its sibling set alone. So each change of a record knows which entries to replace, and stores them in
 // the same batch.
 type dueIndex struct {
-	// ends has the earliest entry of the kind DueEnd for each partition, or 0 if it is not known.
+	// expiries has the earliest entry of the kind DueEnd for each partition, or 0 if it is not known.
 	// Partition p is at index p/Shards.
-	ends []int64
-	next int64 // the minimum of ends
-	// written has the earliest entries that the current batch adds, by index in ends. Scans do not
+	expiries []int64
+	next     int64 // the minimum of expiries
+	// written has the earliest entries that the current batch adds, by index in expiries. Scans do not
 	// find them yet.
 	written map[int]int64
 
-	rowsIn   int                       // the index in ends at which DropEndedRows goes on
+	rowsIn   int                       // the index in expiries at which DropExpiredRows goes on
 	rowsFrom map[ring.Partition]string // the entry at which it goes on in each partition
 
-	until   int64            // of the latest DropEnded
+	until   int64            // of the latest DropExpired
 	dropped uint64           // entries of the kind DueEnd whose data was dropped
 	since   uint64           // core.View.Indexed; 0: not known
 	toIndex []ring.Partition // whose index may lack records
@@ -67,12 +67,12 @@ func (x *dueIndex) open(partitions int, c Config) {
 	for p := c.Shard; p < partitions; p += c.Shards {
 		x.toIndex = append(x.toIndex, ring.Partition(p))
 	}
-	x.ends = make([]int64, len(x.toIndex))
+	x.expiries = make([]int64, len(x.toIndex))
 }
 
 // updateDue updates the index for a change of a record.
 func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Out) {
-	if len(r.due.ends) == 0 {
+	if len(r.due.expiries) == 0 {
 		return // only tests write before OpenHints
 	}
 	old, d := dueOf(storeKey, before), dueOf(storeKey, after)
@@ -82,7 +82,7 @@ func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Ou
 		p := r.hints.partitionAt(core.DataPosition(storeKey))
 		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, at, storeKey), Delete: removes})
 		if kind == core.DueEnd && !removes {
-			r.due.addEnd(int(p)/r.config.Shards, at)
+			r.due.addExpiry(int(p)/r.config.Shards, at)
 		}
 	}
 	for kind, at := range old {
@@ -108,79 +108,79 @@ func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Ou
 	}
 }
 
-// addEnd notes that the current batch adds an entry of the kind DueEnd.
-func (x *dueIndex) addEnd(i int, at int64) {
+// addExpiry notes that the current batch adds an entry of the kind DueEnd.
+func (x *dueIndex) addExpiry(i int, at int64) {
 	at = max(1, at)
 	if first, ok := x.written[i]; !ok || at < first {
 		x.written[i] = at
 	}
-	x.ends[i], x.next = min(x.ends[i], at), min(x.next, at)
+	x.expiries[i], x.next = min(x.expiries[i], at), min(x.next, at)
 }
 
-// NextEnd returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if none does.
+// NextExpiry returns the time at which the next value expires, in Unix nanoseconds, or math.MaxInt64 if none does.
 // The result may be too early; 0 means that it is not known yet.
-func (r *Replica) NextEnd() int64 {
-	if len(r.due.ends) == 0 {
+func (r *Replica) NextExpiry() int64 {
+	if len(r.due.expiries) == 0 {
 		return never
 	}
 	return r.due.next
 }
 
-// DroppedValues returns how often the data of ended values was dropped since the start.
+// DroppedValues returns how often the data of expired values was dropped since the start.
 func (r *Replica) DroppedValues() uint64 { return r.due.dropped }
 
-// maxEndScans limits the partitions that one call of DropEnded looks at.
-const maxEndScans = 16
+// maxDueScans limits the partitions that one call of DropExpired looks at.
+const maxDueScans = 16
 
-// DropEnded drops the data of values that have ended until a time, up to the limit. It returns the bytes
-// that it has read. If there are more, NextEnd still returns a time until then.
-func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int) {
+// DropExpired drops the data of values that have expired until a time, up to the limit. It returns the bytes
+// that it has read. If there are more, NextExpiry still returns a time until then.
+func (r *Replica) DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int) {
 	x := &r.due
-	if len(x.ends) == 0 {
+	if len(x.expiries) == 0 {
 		return 0
 	}
 	if invariant.Checking() {
-		invariant.Check(x.next == slices.Min(x.ends), "the next end of a shard is the earliest one of its partitions")
+		invariant.Check(x.next == slices.Min(x.expiries), "the next expiry of a shard is the earliest one of its partitions")
 	}
 	x.until = until
-	for range maxEndScans {
-		i := slices.Index(x.ends, slices.Min(x.ends))
+	for range maxDueScans {
+		i := slices.Index(x.expiries, slices.Min(x.expiries))
 		full := limit.Keys <= 0 || bytes >= limit.Bytes
-		if x.ends[i] > until || full || out.Failed != nil {
+		if x.expiries[i] > until || full || out.Failed != nil {
 			break
 		}
 		p := ring.Partition(i*r.config.Shards + r.config.Shard)
-		entries, next := r.scanEnds(p, x.ends[i], until, limit, out)
+		entries, next := r.scanExpiries(p, x.expiries[i], until, limit, out)
 		for _, key := range entries {
 			if bytes >= limit.Bytes {
-				next = timeOfEnd(key)
+				next = timeOfEntry(key)
 				break
 			}
-			bytes += len(key) + r.dropEnded(key, until, out)
+			bytes += len(key) + r.dropExpired(key, until, out)
 			limit.Keys--
 		}
 		if first, ok := x.written[i]; ok {
 			next = min(next, first)
 		}
-		x.ends[i] = next
+		x.expiries[i] = next
 	}
-	x.next = slices.Min(x.ends)
+	x.next = slices.Min(x.expiries)
 	return bytes
 }
 
 // skippedPerRow is how many entries of other keys cost as much as the drop of one row.
 const skippedPerRow = 32
 
-// DropEndedRows is DropEnded for rows, whose watchers must not wait for a backlog of other keys. It reads only the index of those other
+// DropExpiredRows is DropExpired for rows, whose watchers must not wait for a backlog of other keys. It reads only the index of those other
 // keys, and each entry only once. done is true when it has been through all partitions.
-func (r *Replica) DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
+func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
 	x := &r.due
-	for ; x.rowsIn < len(x.ends); x.rowsIn++ {
+	for ; x.rowsIn < len(x.expiries); x.rowsIn++ {
 		p := ring.Partition(x.rowsIn*r.config.Shards + r.config.Shard)
-		if x.ends[x.rowsIn] > until || r.rows.arrivals[p] == nil {
+		if x.expiries[x.rowsIn] > until || r.rows.arrivals[p] == nil {
 			continue
 		}
-		from, to := core.DueRange(p, core.DueEnd, x.ends[x.rowsIn], until)
+		from, to := core.DueRange(p, core.DueEnd, x.expiries[x.rowsIn], until)
 		if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
 			continue
 		}
@@ -191,7 +191,7 @@ func (r *Replica) DropEndedRows(until int64, limit core.Limit, out *core.Out) (b
 				break
 			}
 			if _, _, _, storeKey, _ := core.ParseDueKey(entry); core.IsRowRecord(storeKey) {
-				bytes += len(entry) + r.dropEnded(entry, until, out)
+				bytes += len(entry) + r.dropExpired(entry, until, out)
 				limit.Keys--
 			}
 		}
@@ -206,38 +206,38 @@ func (r *Replica) DropEndedRows(until int64, limit core.Limit, out *core.Out) (b
 	return 0, true
 }
 
-// scanEnds returns entries of the kind DueEnd until a time, and a time before which no other entry is due. There are none before
+// scanExpiries returns entries of the kind DueEnd until a time, and a time before which no other entry is due. There are none before
 // first. An LSM tree would search among the entries that were removed there.
-func (r *Replica) scanEnds(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
+func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
 	if first == 1 {
-		first = 0 // addEnd rounds it up
+		first = 0 // addExpiry rounds it up
 	}
 	from, to := core.DueRange(p, core.DueEnd, first, until)
 	entries, more := r.DueEntries(from, to, limit, out)
 	switch {
 	case more != nil:
-		return entries, timeOfEnd(more)
+		return entries, timeOfEntry(more)
 	case len(entries) > 1:
 		return entries, until + 1 // a busy partition soon has more, so a search for the exact time would be wasted
 	}
 	_, end := core.DueRange(p, core.DueEnd, 0, never-1)
 	switch later, more := r.DueEntries(to, end, core.Limit{Keys: 1, Bytes: limit.Bytes}, out); {
 	case len(later) > 0:
-		return entries, timeOfEnd(later[0])
+		return entries, timeOfEntry(later[0])
 	case more != nil: // the scan has skipped damaged entries
-		return entries, timeOfEnd(more)
+		return entries, timeOfEntry(more)
 	}
 	return entries, never
 }
 
-// timeOfEnd returns the time of an entry for dueIndex.ends, in which 0 has another meaning.
-func timeOfEnd(entry []byte) int64 {
+// timeOfEntry returns the time of an entry for dueIndex.expiries, in which 0 has another meaning.
+func timeOfEntry(entry []byte) int64 {
 	_, _, at, _, _ := core.ParseDueKey(entry)
 	return max(1, at)
 }
 
-// dropEnded handles one entry of the kind DueEnd, and returns the size of the record.
-func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int) {
+// dropExpired handles one entry of the kind DueEnd, and returns the size of the record.
+func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes int) {
 	_, _, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
 	if !current {
@@ -301,7 +301,7 @@ func (r *Replica) BuildsDue() bool { return len(r.due.toIndex) > 0 && r.due.sinc
 // BuildDue adds such records to the index, up to the limit. It returns the bytes that it has read.
 func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
 	x := &r.due
-	for n := 0; n < maxEndScans && r.BuildsDue() && bytes < limit.Bytes && out.Failed == nil; n++ {
+	for n := 0; n < maxDueScans && r.BuildsDue() && bytes < limit.Bytes && out.Failed == nil; n++ {
 		p := x.toIndex[0]
 		from, to := core.DataRange(r.hints.span(p))
 		switch {
@@ -358,7 +358,7 @@ func (r *Replica) restoreDue(entry []byte, out *core.Out) {
 	}
 	out.Writes = append(out.Writes, core.Write{Key: entry})
 	if kind == core.DueEnd {
-		r.due.addEnd(int(p)/r.config.Shards, at)
+		r.due.addExpiry(int(p)/r.config.Shards, at)
 	}
 }
 
@@ -367,7 +367,7 @@ func (r *Replica) rebuildDue(out *core.Out) {
 	r.due.toIndex, r.due.cursor, r.due.rebuild = nil, nil, true
 	for p := r.config.Shard; p < r.hints.partitions(); p += r.config.Shards {
 		r.due.toIndex = append(r.due.toIndex, ring.Partition(p))
-		r.due.ends[p/r.config.Shards], r.due.next = 0, 0
+		r.due.expiries[p/r.config.Shards], r.due.next = 0, 0
 		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(ring.Partition(p), core.DueMark, 0, nil), Delete: true})
 	}
 }

@@ -18,9 +18,9 @@ import (
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
-// endedScenarios are the counterexamples about values that end (README.md, "Rules for values that
-// end").
-func endedScenarios() []coretest.Scenario {
+// expiredScenarios are the counterexamples about values that expire (README.md, "Rules for values that
+// expire").
+func expiredScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "dropped-copy", Bug: bug.DropWithoutMark, Run: droppedCopy},
 		{Name: "ended-siblings", Bug: bug.KeepEndedSiblings, Run: endedSiblings},
@@ -28,25 +28,25 @@ func endedScenarios() []coretest.Scenario {
 	}
 }
 
-func TestEndedScenarios(t *testing.T) { coretest.RunScenarios(t, endedScenarios()) }
+func TestExpiredScenarios(t *testing.T) { coretest.RunScenarios(t, expiredScenarios()) }
 
-// ending returns a set with a value that ends at a time.
-func ending(at int64) version.Siblings {
+// expiring returns a set with a value that expires at a time.
+func expiring(at int64) version.Siblings {
 	a := version.Actor{Node: "b", Epoch: version.Epoch{Start: 9, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, a, version.Write{Data: []byte("v"), Expires: at})
 	return set
 }
 
 func (h *harness) drop(until int64) {
-	h.DropEnded(until, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+	h.DropExpired(until, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	h.commit()
 }
 
-// A drops the data of a value that has ended. Then another owner, whose clock is behind, sends its whole
+// A drops the data of a value that has expired. Then another owner, whose clock is behind, sends its whole
 // copy.
 func droppedCopy(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
-	set := ending(50)
+	set := expiring(50)
 	h.Apply(newKey("k"), set, &h.out)
 	h.commit()
 	h.drop(60)
@@ -62,7 +62,7 @@ func droppedCopy(t *testing.T) string {
 	return ""
 }
 
-// A client puts a hundred values without a context, each of which ends after a second, and then another
+// A client puts a hundred values without a context, each of which expires after a second, and then another
 // one.
 func endedSiblings(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
@@ -88,7 +88,7 @@ func endedSiblings(t *testing.T) string {
 	return ""
 }
 
-// F has a hint with a value that ends before its owner returns. The owner still has what the value has
+// F has a hint with a value that expires before its owner returns. The owner still has what the value has
 // replaced.
 func endedHint(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
@@ -155,7 +155,7 @@ func TestDueIndex(t *testing.T) {
 			case 5:
 				now += int64(rapid.IntRange(1, 20).Draw(t, "passed"))
 			case 6:
-				h.DropEnded(now, core.Limit{Keys: rapid.IntRange(1, 4).Draw(t, "limit"), Bytes: 1 << 20}, &h.out)
+				h.DropExpired(now, core.Limit{Keys: rapid.IntRange(1, 4).Draw(t, "limit"), Bytes: 1 << 20}, &h.out)
 			case 7:
 				h.commit()
 			case 8:
@@ -179,15 +179,15 @@ func TestDueIndex(t *testing.T) {
 			h.BuildDue(core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 			h.commit()
 		}
-		for h.NextEnd() <= now {
-			h.DropEnded(now, core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
+		for h.NextExpiry() <= now {
+			h.DropExpired(now, core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 			h.commit()
 		}
 		h.requireIndexed(t, keys, now)
 	})
 }
 
-// requireIndexed checks the index after everything was dropped that has ended.
+// requireIndexed checks the index after everything was dropped that has expired.
 func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 	next := int64(math.MaxInt64)
 	for _, key := range keys {
@@ -214,8 +214,8 @@ func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 			t.Fatalf("at %d %v has the kind %d: %v; want %v", now, set, kind, found, gone)
 		}
 	}
-	if next <= now || h.NextEnd() > next { // it may be earlier, if a value was replaced since
-		t.Fatalf("at %d the next value ends at %d; NextEnd returns %d", now, next, h.NextEnd())
+	if next <= now || h.NextExpiry() > next { // it may be earlier, if a value was replaced since
+		t.Fatalf("at %d the next value ends at %d; NextExpiry returns %d", now, next, h.NextExpiry())
 	}
 }
 
@@ -234,7 +234,7 @@ func TestLostDueEntries(t *testing.T) {
 		h := newHintHarness(t, largeLimit)
 		h.due.since = 1
 		key := newKey("k")
-		h.Apply(key, ending(50), &h.out)
+		h.Apply(key, expiring(50), &h.out)
 		h.commit()
 		entry := core.DueKey(h.hints.partitionOf(key), core.DueEnd, 50, key.Data())
 		h.store.Commit([]core.Write{{Key: entry, Delete: true}})
@@ -247,12 +247,12 @@ func TestLostDueEntries(t *testing.T) {
 	}
 }
 
-// TestDropFreesSpace checks that a storage engine learns how much data an ended value leaves behind.
+// TestDropFreesSpace checks that a storage engine learns how much data an expired value leaves behind.
 func TestDropFreesSpace(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	h.Apply(newKey("k"), ending(50), &h.out)
+	h.Apply(newKey("k"), expiring(50), &h.out)
 	h.commit()
-	h.DropEnded(60, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+	h.DropExpired(60, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	frees := 0
 	for _, w := range h.out.Writes {
 		frees += w.Frees
@@ -273,19 +273,19 @@ func (s *scans) Scan(from, to []byte, limit core.Limit, f func(key, value []byte
 	return s.Store.Scan(from, to, limit, f)
 }
 
-// TestDropEndedSkipsRemovedEntries checks that each step begins at the next entry. From the start of the index an
+// TestDropExpiredSkipsRemovedEntries checks that each step begins at the next entry. From the start of the index an
 // LSM tree would read all removed entries again in each step.
-func TestDropEndedSkipsRemovedEntries(t *testing.T) {
+func TestDropExpiredSkipsRemovedEntries(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	for i := range int64(5) {
-		h.Apply(newKey(fmt.Sprint("k", i)), ending(50+i), &h.out)
+		h.Apply(newKey(fmt.Sprint("k", i)), expiring(50+i), &h.out)
 	}
 	h.commit()
 	h.drop(1) // finds out what there is
 	s := &scans{Store: h.Replica.store.base}
 	h.Replica.store.base = s
-	for h.NextEnd() <= 60 {
-		h.DropEnded(60, core.Limit{Keys: 1, Bytes: 1}, &h.out)
+	for h.NextExpiry() <= 60 {
+		h.DropExpired(60, core.Limit{Keys: 1, Bytes: 1}, &h.out)
 		h.commit()
 		if _, _, at, _, _ := core.ParseDueKey(s.from); at < 50 {
 			t.Errorf("a step begins at %d; the first value ends at 50", at)

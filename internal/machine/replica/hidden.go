@@ -60,7 +60,7 @@ func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
 // instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
 func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
 	e, kinds := &r.eviction, [...]core.DueKind{core.DueEnded, core.DueHidden}
-	if e.ranges >= len(kinds)*len(r.due.ends) {
+	if e.ranges >= len(kinds)*len(r.due.expiries) {
 		e.ranges = 0
 		return 0, true
 	}

@@ -46,7 +46,7 @@ func twoSites(t *testing.T) (us, eu *owner) {
 // at sets the clock, and drops what has expired.
 func (o *owner) at(wall int64) *owner {
 	o.wall = wall
-	o.DropEnded(wall, core.Limit{Keys: 100, Bytes: 1 << 20}, &o.out)
+	o.DropExpired(wall, core.Limit{Keys: 100, Bytes: 1 << 20}, &o.out)
 	o.commit()
 	return o
 }

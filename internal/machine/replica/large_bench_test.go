@@ -125,7 +125,7 @@ func (k *largeKey) steps(b *testing.B) []largeStep {
 		return largeStep{name: name, stored: record{epoch: k.epoch, set: w.Known}, run: write(w)}
 	}
 	expire := k.write(version.Write{ID: version.WriteID{9}, Expires: 2})
-	expire.Update = &types.Update{Changes: []types.Change{{Action: types.End}}}
+	expire.Update = &types.Update{Changes: []types.Change{{Action: types.Expire}}}
 	remove := k.write(version.Write{ID: version.WriteID{9}, Tombstone: true})
 	one, all := k.update(9, 1), k.update(9, types.MaxChanges)
 	return []largeStep{

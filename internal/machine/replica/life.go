@@ -9,18 +9,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// keptEnded is how many siblings that have ended a put or delete leaves in a key, unless its context covers them.
-// It has not asked other owners, which may know a later end (scenario later-end-unheard).
-const keptEnded = 8
+// keptExpired is how many siblings that have expired a put or delete leaves in a key, unless its context covers them.
+// It has not asked other owners, which may know a later expiry (scenario later-end-unheard).
+const keptExpired = 8
 
-// withFewEnded returns the set without the siblings that have ended, if there are more than keptEnded. An update
+// withFewExpired returns the set without the siblings that have expired, if there are more than keptExpired. An update
 // has read a quorum, and decides by that what it replaces.
-func withFewEnded(set version.Siblings, w *core.LocalWrite) version.Siblings {
-	few := len(set.Versions) <= keptEnded && !bug.On(bug.RemoveEndedAtOnce)
+func withFewExpired(set version.Siblings, w *core.LocalWrite) version.Siblings {
+	few := len(set.Versions) <= keptExpired && !bug.On(bug.RemoveEndedAtOnce)
 	if few || w.Update != nil || !w.ReplaceEnded || bug.On(bug.KeepEndedSiblings) {
 		return set
 	}
-	if rest := expiry.WithoutExpired(set, w.Wall); len(set.Versions)-len(rest.Versions) > keptEnded || bug.On(bug.RemoveEndedAtOnce) {
+	if rest := expiry.WithoutExpired(set, w.Wall); len(set.Versions)-len(rest.Versions) > keptExpired || bug.On(bug.RemoveEndedAtOnce) {
 		return rest
 	}
 	return set

@@ -86,13 +86,13 @@ func (o *owner) srem(member string) {
 	o.change(types.Set, types.Change{Action: types.Remove, Field: []byte(member)})
 }
 
-// expire sets the end, or removes it if at is 0.
+// expire sets the expiry, or removes it if at is 0.
 func (o *owner) expire(at int64) version.Siblings {
-	return o.do(core.LocalWrite{Write: version.Write{Expires: at}, Update: &types.Update{Changes: []types.Change{{Action: types.End}}}})
+	return o.do(core.LocalWrite{Write: version.Write{Expires: at}, Update: &types.Update{Changes: []types.Change{{Action: types.Expire}}}})
 }
 
-func (o *owner) set(value string, ends int64) {
-	o.do(core.LocalWrite{Overwrite: true, Write: version.Write{Data: []byte(value), Expires: ends}})
+func (o *owner) set(value string, expires int64) {
+	o.do(core.LocalWrite{Overwrite: true, Write: version.Write{Data: []byte(value), Expires: expires}})
 }
 
 func (o *owner) putWith(context version.Clock, value string) {
@@ -109,7 +109,7 @@ func (o *owner) exchange(other *owner) {
 	other.commit()
 }
 
-// differs says how the key differs at a time from want: its values or members, and its end unless it has none.
+// differs says how the key differs at a time from want: its values or members, and its expiry unless it has none.
 func (o *owner) differs(at int64, want string) string {
 	set := o.read()
 	var got []string
@@ -127,8 +127,8 @@ func (o *owner) differs(at int64, want string) string {
 	if exists := len(got) > 0; expiry.Exists(set.Shape(), at) != exists || expiry.IsGone(set, at) == exists {
 		return fmt.Sprintf("at %d the key is %q, but lists of keys or forgetting see it otherwise", at, got)
 	}
-	if ends := types.Ends(set, at); ends != 0 {
-		got = append(got, fmt.Sprint("until ", ends))
+	if expires := types.ExpiryOf(set, at); expires != 0 {
+		got = append(got, fmt.Sprint("until ", expires))
 	}
 	if text := strings.Join(got, " "); text != want {
 		return fmt.Sprintf("at %d the key is %q, want %q. ", at, text, want)
@@ -136,7 +136,7 @@ func (o *owner) differs(at int64, want string) string {
 	return ""
 }
 
-// A sends B only the new end of a value. B may store it only while it has the data of that value.
+// A sends B only the new expiry of a value. B may store it only while it has the data of that value.
 func endWithoutValue(t *testing.T) string {
 	a, b := twoOwners(t)
 	b.set("x", 100)
@@ -147,20 +147,20 @@ func endWithoutValue(t *testing.T) string {
 		return ok
 	}
 	if isStored() {
-		return "A votes for the end of a value that it has missed"
+		return "A votes for the expiry of a value that it has missed"
 	}
 	if a.apply(b.read()); !isStored() {
-		return "A refuses the end of a value that it has"
+		return "A refuses the expiry of a value that it has"
 	}
 	a.apply(b.read())
 	a.commit()
 	if a.drop(200); isStored() {
-		return "A votes for the end of a value whose data it has dropped"
+		return "A votes for the expiry of a value whose data it has dropped"
 	}
 	return ""
 }
 
-// A and B count and set the end, without hearing of each other.
+// A and B count and set the expiry, without hearing of each other.
 func endBesideCount(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.incr()
@@ -193,7 +193,7 @@ func endOfSiblings(t *testing.T) string {
 	return a.differs(50, "milk tea until 100") + a.differs(100, "")
 }
 
-// A client reads x. Another one sets its end. The first one replaces x by y, which has no end.
+// A client reads x. Another one sets its expiry. The first one replaces x by y, which has no expiry.
 func putAfterEnd(t *testing.T) string {
 	a, _ := twoOwners(t)
 	a.set("x", 0)
@@ -203,7 +203,7 @@ func putAfterEnd(t *testing.T) string {
 	return a.differs(50, "y") + a.differs(100, "y")
 }
 
-// The last member of a set with an end is removed. The next one begins a set without an end.
+// The last member of a set with an expiry is removed. The next one begins a set without an expiry.
 func newLife(t *testing.T) string {
 	a, _ := twoOwners(t)
 	a.sadd("x")
@@ -213,7 +213,7 @@ func newLife(t *testing.T) string {
 	return a.differs(100, "y")
 }
 
-// A sets the end of a set, and deletes the key later. B adds a member without having heard of either.
+// A sets the expiry of a set, and deletes the key later. B adds a member without having heard of either.
 func endStays(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.sadd("x")
@@ -226,7 +226,7 @@ func endStays(t *testing.T) string {
 	return a.differs(200, "")
 }
 
-// B removes the end of x. A has not heard of it: it drops the data at the end, and gets a put without a context.
+// B removes the expiry of x. A has not heard of it: it drops the data at the expiry, and gets a put without a context.
 func laterEndUnheard(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.set("x", 100)
@@ -239,7 +239,7 @@ func laterEndUnheard(t *testing.T) string {
 	return a.differs(200, "x y")
 }
 
-// The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has ended only by its clock.
+// The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has expired only by its clock.
 func endedByLoneClock(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.incr()
@@ -253,7 +253,7 @@ func endedByLoneClock(t *testing.T) string {
 
 func TestLives(t *testing.T) {
 	for name, run := range map[string]func(a, b *owner) string{
-		"a life ends with what is added later by a node that has not heard of the end": func(a, b *owner) string {
+		"a life expires with what is added later by a node that has not heard of the expiry": func(a, b *owner) string {
 			a.incr()
 			a.exchange(b)
 			a.expire(100)
@@ -263,14 +263,14 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			return a.differs(160, "1")
 		},
-		"a counter that two nodes begin at once ends as a whole": func(a, b *owner) string {
+		"a counter that two nodes begin at once expires as a whole": func(a, b *owner) string {
 			a.incr()
 			a.expire(100)
 			b.incr()
 			a.exchange(b)
 			return a.differs(50, "2 until 100") + a.differs(100, "")
 		},
-		"a count beside a put with an end ends with it": func(a, b *owner) string {
+		"a count beside a put with an expiry expires with it": func(a, b *owner) string {
 			a.set("0", 0)
 			a.exchange(b)
 			a.set("10", 100)
@@ -278,7 +278,7 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			return a.differs(50, "11 until 100") + a.differs(100, "")
 		},
-		"a set that two nodes begin at once has the end of each part": func(a, b *owner) string {
+		"a set that two nodes begin at once has the expiry of each part": func(a, b *owner) string {
 			a.sadd("x")
 			a.expire(100)
 			b.sadd("y")
@@ -286,7 +286,7 @@ func TestLives(t *testing.T) {
 			a.sadd("z")
 			return a.differs(50, "x y z") + a.differs(100, "y z")
 		},
-		"an end wins over a concurrent removal of the end": func(a, b *owner) string {
+		"an expiry wins over a concurrent removal of the expiry": func(a, b *owner) string {
 			a.set("x", 100)
 			a.exchange(b)
 			a.expire(0)
@@ -295,7 +295,7 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			return bad + a.differs(150, "x until 200")
 		},
-		"the removal of an end holds for a concurrent count": func(a, b *owner) string {
+		"the removal of an expiry holds for a concurrent count": func(a, b *owner) string {
 			a.set("5", 100)
 			a.exchange(b)
 			a.expire(0)
@@ -303,7 +303,7 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			return a.differs(150, "6")
 		},
-		"an end can be moved forward": func(a, _ *owner) string {
+		"an expiry can be moved forward": func(a, _ *owner) string {
 			a.sadd("x")
 			a.expire(200)
 			a.sadd("y")
@@ -328,7 +328,7 @@ func TestLives(t *testing.T) {
 			a.do(core.LocalWrite{Context: a.read().Clock, Write: version.Write{Kind: version.Part, Data: member.Data}})
 			return a.differs(100, "x")
 		},
-		"an end in the older form can be changed": func(a, _ *owner) string {
+		"an expiry in the older form can be changed": func(a, _ *owner) string {
 			a.old = true
 			a.sadd("x")
 			a.expire(100)
@@ -365,13 +365,13 @@ func TestLives(t *testing.T) {
 	}
 }
 
-// The data of a life is dropped at the end that holds, and not at the one in its versions.
-func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
+// The data of a life is dropped at the expiry that holds, and not at the one in its versions.
+func TestDataIsDroppedWhenItsLifeExpires(t *testing.T) {
 	a, _ := twoOwners(t)
 	a.set("x", 100)
 	a.expire(200)
-	if a.drop(150); len(a.read().Live()) != 1 || a.NextEnd() != 200 {
-		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
+	if a.drop(150); len(a.read().Live()) != 1 || a.NextExpiry() != 200 {
+		t.Errorf("before the end: %v, the next expiry is %d", a.read(), a.NextExpiry())
 	}
 	a.drop(200)
 	if d := dueOf(newKey("k").Data(), &record{set: a.read()}); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never, never}) {
@@ -379,8 +379,8 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 	}
 }
 
-// Of a large set other owners get only what has changed. But they may have dropped its data at an earlier end.
-func TestEndIsSentWithTheWholeKey(t *testing.T) {
+// Of a large set other owners get only what has changed. But they may have dropped its data at an earlier expiry.
+func TestExpiryIsSentWithTheWholeKey(t *testing.T) {
 	a, b := twoOwners(t)
 	long := strings.Repeat("m", 2<<10)
 	for _, member := range []string{long, long[1:], long[2:]} {
@@ -395,7 +395,7 @@ func TestEndIsSentWithTheWholeKey(t *testing.T) {
 }
 
 // A key that is always in use is never forgotten, and must not grow with each of its lives.
-func TestEndsOfPastLivesAreLimited(t *testing.T) {
+func TestExpiriesOfPastLivesAreLimited(t *testing.T) {
 	for name, begin := range map[string]func(*owner){
 		"counter": (*owner).incr,
 		"set":     func(o *owner) { o.sadd("x") },
@@ -414,7 +414,7 @@ func TestEndsOfPastLivesAreLimited(t *testing.T) {
 }
 
 // Ends stay beside later values. They make the key no counter, set or map, for which an overwrite must read first.
-func TestOverwriteBesideEnds(t *testing.T) {
+func TestOverwriteBesideExpiries(t *testing.T) {
 	a, _ := twoOwners(t)
 	a.set("x", 0)
 	a.expire(100)
@@ -425,8 +425,8 @@ func TestOverwriteBesideEnds(t *testing.T) {
 	}
 }
 
-// A key that has as many members or siblings as it may have can get an end.
-func TestFullKeyGetsAnEnd(t *testing.T) {
+// A key that has as many members or siblings as it may have can get an expiry.
+func TestFullKeyGetsAnExpiry(t *testing.T) {
 	a, b := twoOwners(t)
 	u := types.Update{Type: types.Set}
 	for i := range types.MaxFields {

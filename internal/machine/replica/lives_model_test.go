@@ -23,17 +23,17 @@ import (
 // livesModel is a counter, set or map with TTLs at three owners that seldom hear of each other. It tries far more histories than the
 // simulator can, and the same audit judges them.
 type livesModel struct {
-	rng        *rand.Rand
-	typ        types.Type
-	ttl        int64 // the longest
-	now        int64
-	owners     [3]modelOwner
-	history    usermodel.History
-	lives      []version.Life // of each write
-	evicted    []version.Life
-	withoutEnd []version.Life // whose ends may have exceeded expiry.MaxPastExpiries
-	digits     int
-	log        []string
+	rng           *rand.Rand
+	typ           types.Type
+	ttl           int64 // the longest
+	now           int64
+	owners        [3]modelOwner
+	history       usermodel.History
+	lives         []version.Life // of each write
+	evicted       []version.Life
+	withoutExpiry []version.Life // whose expiry versions may have exceeded expiry.MaxPastExpiries
+	digits        int
+	log           []string
 }
 
 type modelOwner struct {
@@ -77,7 +77,7 @@ func (m *livesModel) drawWrite() (local core.LocalWrite, w usermodel.Write) {
 		local.Overwrite, local.Write.Data = true, strconv.AppendInt(nil, usermodel.Number(m.digits), 10)
 		w = usermodel.Write{Type: usermodel.Value, RemovesAll: true, Adds: []usermodel.Item{{Digit: m.digits}}}
 	case n < 8:
-		local.Update, w.Expiry = types.EndUpdate(), usermodel.Never
+		local.Update, w.Expiry = types.ExpireUpdate(), usermodel.Never
 	default:
 		var c types.Change
 		c, w = m.drawChange()
@@ -106,8 +106,8 @@ func (m *livesModel) write(o *modelOwner) {
 		if evictions != o.Evictions() && (left == nil || !left.HasContent) {
 			m.evicted = append(m.evicted, l.Name)
 		}
-		if (left == nil || !left.HasContent) && before.CountEnds() > expiry.MaxPastExpiries {
-			m.withoutEnd = append(m.withoutEnd, l.Name)
+		if (left == nil || !left.HasContent) && before.CountExpiries() > expiry.MaxPastExpiries {
+			m.withoutExpiry = append(m.withoutExpiry, l.Name)
 		}
 	}
 	first, _ := after.Find(local.Write.ID)
@@ -159,7 +159,7 @@ func (m *livesModel) check(o *modelOwner) string {
 	}
 	for _, p := range m.history.Check(&read) {
 		wasEvicted := p.Write >= 0 && p.Promise != "counts once" && slices.Contains(m.evicted, m.lives[p.Write])
-		isLate := func(l expiry.Life) bool { return l.HasContent && slices.Contains(m.withoutEnd, l.Name) }
+		isLate := func(l expiry.Life) bool { return l.HasContent && slices.Contains(m.withoutExpiry, l.Name) }
 		lostTTL := p.Promise == "stays gone" && slices.ContainsFunc(expiry.Of(o.record.set).Lives, isLate)
 		if !wasEvicted && !lostTTL {
 			return fmt.Sprintf("%s\nat %d %s: %s\n%+v", strings.Join(m.log, "\n"), at, o.config.Self, p.Detail, expiry.Of(o.record.set).Lives)

@@ -35,7 +35,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		epoch = r.freshEpoch(rec.set.Clock, context)
 	}
 	invariant.Require(epoch.Start == r.config.Start, "a node mints only in an epoch of its present start")
-	rec.set = withFewEnded(rec.set, &w)
+	rec.set = withFewExpired(rec.set, &w)
 	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
 	known := rec.set
 	if !w.Known.IsEmpty() {
@@ -90,7 +90,7 @@ func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		isNew := v.Dot.Actor == dot.Actor && v.Dot.Counter >= dot.Counter
-		invariant.Check(isNew || v.Kind == version.End || !seen.Covers(v.Dot), "the returned context covers no sibling that the write has left")
+		invariant.Check(isNew || v.Kind == version.Expiry || !seen.Covers(v.Dot), "the returned context covers no sibling that the write has left")
 	}
 }
 
@@ -140,18 +140,18 @@ func (r *Replica) mint(set version.Siblings, context version.Clock, a version.Ac
 	return set.Put(context, a, w)
 }
 
-// maxEnded limits the siblings of a key together with those that have ended. There are many only if a
+// maxExpired limits the siblings of a key together with those that have expired. There are many only if a
 // key is written all the time through nodes with a wrong clock, which do not replace them.
-const maxEnded = 100 * id.MaxSiblings
+const maxExpired = 100 * id.MaxSiblings
 
 // checkLimits reports whether a client's write may change a key's set from before to
 // after. Merges have no limits, so a set may already exceed them. Then a write is
-// allowed if it does not make the set larger. Siblings that have ended do not count.
+// allowed if it does not make the set larger. Siblings that have expired do not count.
 func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
-		if expiry.CountUnexpired(after, w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {
+		if expiry.CountUnexpired(after, w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxExpired+parts {
 			return core.CodeTooManySiblings
 		}
 	}

@@ -82,7 +82,7 @@ func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, 
 // The context of a repeated overwrite must not cover more than the first one did. Its
 // request has the clock of a new quorum read, and the stored clock may cover versions
 // that were written since. The client has not seen these versions, so its next write
-// would wrongly replace them. If the version is the only one beside ends, it has
+// would wrongly replace them. If the version is the only one beside expiry versions, it has
 // replaced everything that the clock covers, directly or through others, and the
 // context is the whole clock (scenario overwrite-context).
 func repeatedContext(w *core.LocalWrite, set version.Siblings, minted earlierVersions) version.Clock {
@@ -96,7 +96,7 @@ func repeatedContext(w *core.LocalWrite, set version.Siblings, minted earlierVer
 	switch {
 	case !w.Overwrite:
 		return w.Context.Join(own)
-	case len(set.Versions)-set.CountEnds() == 1 && !minted.left.IsEmpty():
+	case len(set.Versions)-set.CountExpiries() == 1 && !minted.left.IsEmpty():
 		return set.Clock
 	}
 	return own

@@ -229,7 +229,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if after, minted, ok := r.findEarlier(rec, &w); ok {
 		return r.repeatWrite(&w, rec, after, minted, batch, out)
 	}
-	if w.RefuseParts && rec.set.CountParts() > rec.set.CountEnds() {
+	if w.RefuseParts && rec.set.CountParts() > rec.set.CountExpiries() {
 		return core.LocalResult{Code: core.CodeWrongType}
 	}
 	if w.RefuseLongClock && rec.epoch.Start != r.config.Start && max(rec.set.Clock.Len(), w.Context.Len()) >= id.LongClockEntries {

@@ -144,7 +144,7 @@ func TestReplaceOldSet(t *testing.T) {
 		name string
 		w    core.LocalWrite
 	}{
-		{"a TTL", core.LocalWrite{Update: types.EndUpdate(), Write: version.Write{Expires: 9}}},
+		{"a TTL", core.LocalWrite{Update: types.ExpireUpdate(), Write: version.Write{Expires: 9}}},
 		{"a restore of two versions", core.LocalWrite{Write: value, More: []version.Write{value}}},
 		{"a put beside the TTL's version", core.LocalWrite{Write: value}},
 		{"a delete", core.LocalWrite{Write: version.Write{Tombstone: true}}},

@@ -58,7 +58,7 @@ func (r *Replica) survey(now core.Now, p ring.Partition, m *core.Follow, answer 
 	}
 	for _, it := range slices.Concat(answer.Items, r.namedRows(m, maxSurveyBytes, out)) {
 		rec, _, _, _ := r.load(it.Key.Data(), out)
-		digest := watchedDigest(rec.set, r.config.Self, r.due.ends[int(p)/r.config.Shards], int64(now.Wall))
+		digest := watchedDigest(rec.set, r.config.Self, r.due.expiries[int(p)/r.config.Shards], int64(now.Wall))
 		answer.Marks = append(answer.Marks, core.Mark{SortKey: string(it.Key.SortKey()), Digest: digest, Number: rec.arrival})
 	}
 	answer.Items = nil
@@ -66,10 +66,10 @@ func (r *Replica) survey(now core.Now, p ring.Partition, m *core.Follow, answer 
 }
 
 // watchedDigest returns the digest for the mark of a row. It covers what gives a row a new number: its versions, and their
-// expiry. This node has reported each expiry before nextEnd. A counter, set or map need not show whether a later one was
+// expiry. This node has reported each expiry before nextExpiry. A counter, set or map need not show whether a later one was
 // reported, so until then its digest equals that of no other node. Deletes count too, because an owner that lacks one may still get
 // the deleted value.
-func watchedDigest(set version.Siblings, self id.Node, nextEnd, now int64) uint64 {
+func watchedDigest(set version.Siblings, self id.Node, nextExpiry, now int64) uint64 {
 	if len(set.Versions) == 0 || len(set.Live()) == 0 && bug.On(bug.DeletesLookAlike) {
 		return 0
 	}
@@ -87,7 +87,7 @@ func watchedDigest(set version.Siblings, self id.Node, nextEnd, now int64) uint6
 	if set.CountParts() > 0 {
 		left := expiry.CountUnexpired(set, now)
 		b = binary.AppendUvarint(b, uint64(left))
-		if left < expiry.CountUnexpired(set, nextEnd-1) {
+		if left < expiry.CountUnexpired(set, nextExpiry-1) {
 			b = append(b, self...)
 		}
 	}

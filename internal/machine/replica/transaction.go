@@ -105,7 +105,7 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 	at := t.write.Wall
 	switch {
 	case s.Kind == types.StepPutKeepTTL && types.TypeOf(t.set, at) != types.None:
-		return types.Ends(t.set, at)
+		return types.ExpiryOf(t.set, at)
 	case s.Expires == 0, bug.On(bug.ExpireBetweenSteps):
 		return s.Expires
 	}
@@ -115,10 +115,10 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 // restoreExpiry writes pastExpiry after the last step, unless a later step has replaced the postponed expiry. With the postponed
 // expiry, the next write at the same instant would find the key, and could extend it.
 func (t *transaction) restoreExpiry() core.Code {
-	if at := t.write.Wall; t.pastExpiry == 0 || types.Ends(t.set, at) != at+1 {
+	if at := t.write.Wall; t.pastExpiry == 0 || types.ExpiryOf(t.set, at) != at+1 {
 		return core.CodeOK
 	}
-	after, result := t.mint(&types.Step{Update: types.EndUpdate()}, t.pastExpiry)
+	after, result := t.mint(&types.Step{Update: types.ExpireUpdate()}, t.pastExpiry)
 	t.set = after.set
 	return result.Code
 }

@@ -55,13 +55,13 @@ func expireBetweenSteps(t *testing.T) string {
 
 // A transaction arrives after the end of its TTL, and the owner executes the next write at the same instant.
 func TestLateTransactionLeavesExpiredKey(t *testing.T) {
-	late, add := types.Step{Update: types.EndUpdate(), Expires: 90}, stepFor(types.Set, types.Put, "old")
+	late, add := types.Step{Update: types.ExpireUpdate(), Expires: 90}, stepFor(types.Set, types.Put, "old")
 	for _, steps := range [][]types.Step{{add, late}, {add, late, add}, {{Kind: types.StepPut, Value: []byte("5"), Expires: 90}}} {
 		a, _ := twoOwners(t)
 		a.wall = 99 // the write advances it to 100
 		failure := a.transact(core.CodeOK, nil, steps...) + a.differs(100, "")
 		a.wall = 99
-		failure += a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "new"), types.Step{Update: types.EndUpdate(), Expires: 500})
+		failure += a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "new"), types.Step{Update: types.ExpireUpdate(), Expires: 500})
 		if failure += a.differs(200, "new until 500"); failure != "" {
 			t.Errorf("%d steps: %s", len(steps), failure)
 		}
@@ -82,7 +82,7 @@ func skipUnforeseen(t *testing.T) string {
 func TestTransactionDeletesHiddenContent(t *testing.T) {
 	for condition, want := range map[types.Condition]string{0: "", types.IfNoSetOrMap: "member until 500"} {
 		a, b := twoOwners(t)
-		failure := a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "member"), types.Step{Update: types.EndUpdate(), Expires: 100})
+		failure := a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "member"), types.Step{Update: types.ExpireUpdate(), Expires: 100})
 		a.exchange(b)
 		b.expire(500)
 		a.wall = 200
@@ -96,7 +96,7 @@ func TestTransactionDeletesHiddenContent(t *testing.T) {
 
 func TestIncrementsOfTransactionsMerge(t *testing.T) {
 	a, b := twoOwners(t)
-	steps := append(slices.Repeat([]types.Step{stepFor(types.Value, types.Add, "")}, 3), types.Step{Update: types.EndUpdate(), Expires: 100})
+	steps := append(slices.Repeat([]types.Step{stepFor(types.Value, types.Add, "")}, 3), types.Step{Update: types.ExpireUpdate(), Expires: 100})
 	failure := a.transact(core.CodeOK, nil, steps...) + b.transact(core.CodeOK, nil, steps...)
 	a.exchange(b)
 	if failure += a.differs(50, "6 until 100"); failure != "" {

@@ -103,7 +103,7 @@ func (q *Request) Format() Format {
 		return FormatRounds
 	case !q.Collection().IsZero():
 		return FormatRows
-	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsEnd():
+	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsExpire():
 		return FormatChangeTTL
 	case q.Op == OpUpdate, q.Op.restores() && q.Options.Typed, q.Options.Previous:
 		return FormatTypes

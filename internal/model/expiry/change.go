@@ -60,7 +60,7 @@ func (w *View) Links(set version.Siblings, write version.WriteID, shrunk []versi
 				replaced = append(replaced, v.Dot)
 			}
 		}
-		links = append(links, version.Write{ID: write, Tombstone: true, Kind: version.End, Life: name, Born: l.Born, Timestamp: until, Expires: l.Own})
+		links = append(links, version.Write{ID: write, Tombstone: true, Kind: version.Expiry, Life: name, Born: l.Born, Timestamp: until, Expires: l.Own})
 	}
 	return links, replaced
 }
@@ -74,7 +74,7 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 	}
 	replaced := w.SurplusExpiries(set)
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.End && !v.IsLink() && slices.Contains(lives, v.Life) {
+		if v := &set.Versions[i]; v.Kind == version.Expiry && !v.IsLink() && slices.Contains(lives, v.Life) {
 			replaced = append(replaced, *v)
 		}
 	}
@@ -92,7 +92,7 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 func KeepExpiries(set, before version.Siblings) version.Siblings {
 	all := slices.Clip(set.Versions) // so that append copies them
 	for i := range before.Versions {
-		if v := &before.Versions[i]; v.Kind == version.End && set.Clock.Covers(v.Dot) {
+		if v := &before.Versions[i]; v.Kind == version.Expiry && set.Clock.Covers(v.Dot) {
 			all = append(all, *v)
 		}
 	}

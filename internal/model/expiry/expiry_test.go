@@ -25,7 +25,7 @@ func genSiblings(t *rapid.T) (set version.Siblings) {
 		{Tombstone: true},
 		{Kind: version.Part},
 		{Kind: version.Part, Life: 7},
-		{Kind: version.End, Life: 7, Tombstone: true, Expires: lifeExpires},
+		{Kind: version.Expiry, Life: 7, Tombstone: true, Expires: lifeExpires},
 	}
 	for _, w := range rapid.SliceOf(rapid.SampledFrom(writes)).Draw(t, "writes") {
 		if !w.Tombstone {
@@ -40,7 +40,7 @@ func genSiblings(t *rapid.T) (set version.Siblings) {
 func TestCart(t *testing.T) {
 	const first, second = 5, 7
 	until := func(at int64) version.Write {
-		return version.Write{Kind: version.End, Tombstone: true, Life: first, Expires: at}
+		return version.Write{Kind: version.Expiry, Tombstone: true, Life: first, Expires: at}
 	}
 	check := func(set version.Siblings, at int64, visible int, due Due) {
 		t.Helper()
@@ -73,7 +73,7 @@ func TestExpiry(t *testing.T) {
 		gone, live := len(s.Versions) > 0, 0
 		for i, v := range s.Versions {
 			expires := v.Expires
-			if slices.ContainsFunc(s.Versions, func(o version.Version) bool { return o.Kind == version.End && o.Life == v.Life }) {
+			if slices.ContainsFunc(s.Versions, func(o version.Version) bool { return o.Kind == version.Expiry && o.Life == v.Life }) {
 				expires = lifeExpires
 			}
 			expired := v.Dropped || !v.Tombstone && expires != 0 && expires <= at

@@ -73,7 +73,7 @@ func (k *Key) Find(name version.Life) *Life {
 // add adds a version of the life. Expiry versions override the time in the other versions. Of concurrent ones the latest
 // time holds, and any time wins over "never".
 func (l *Life) add(v *version.Version) {
-	isExpiry := v.Kind == version.End && !v.IsLink()
+	isExpiry := v.Kind == version.Expiry && !v.IsLink()
 	switch {
 	case isExpiry && !l.hasExpiry:
 		l.hasExpiry, l.Own = true, v.Expires

@@ -103,7 +103,7 @@ func OldestHidden(set version.Siblings, until int64) (versions version.Clock, la
 	for i := range set.Versions {
 		if v := &set.Versions[i]; !v.IsDelete() && k.Find(v.LifeOf()).isHidden(latest) {
 			dots = append(dots, v.Dot)
-		} else if v.Kind != version.End {
+		} else if v.Kind != version.Expiry {
 			keyStays = true
 		}
 	}
@@ -116,7 +116,7 @@ func OldestHidden(set version.Siblings, until int64) (versions version.Clock, la
 // SurplusExpiries returns the expiry versions that exceed MaxPastExpiries: the oldest ones. A life is not past while its link may
 // hold for other content.
 func (k *Key) SurplusExpiries(set version.Siblings) (past []version.Version) {
-	if set.CountEnds() <= MaxPastExpiries {
+	if set.CountExpiries() <= MaxPastExpiries {
 		return nil
 	}
 	oldest := int64(Never)
@@ -127,7 +127,7 @@ func (k *Key) SurplusExpiries(set version.Siblings) (past []version.Version) {
 	}
 	isPastLife := func(l *Life) bool { return !l.HasContent && l.linkedUntil < oldest }
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.End && isPastLife(k.Find(v.Life)) {
+		if v := &set.Versions[i]; v.Kind == version.Expiry && isPastLife(k.Find(v.Life)) {
 			past = append(past, *v)
 		}
 	}

@@ -109,7 +109,7 @@ func ReadAt(set version.Siblings, at int64) version.Siblings {
 	k, out := Of(set), set
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		if v.Kind == version.End || k.HasExpired(v, at) {
+		if v.Kind == version.Expiry || k.HasExpired(v, at) {
 			*edit(&out, v, i) = version.Version{Dot: v.Dot, WriteID: v.WriteID, Timestamp: v.Timestamp, Tombstone: true}
 		} else if expires := k.ExpiryOf(v); expires != v.Expires {
 			edit(&out, v, i).Expires = expires

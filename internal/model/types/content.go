@@ -13,17 +13,17 @@ import (
 // content is what the versions of a key mean at a time. It has all fields, or only those that were asked for.
 type content struct {
 	expiry.View
-	typ    Type
-	ends   int64             // when the key ends; 0: never
-	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
-	latest []byte            // the name of the field that was written last
-	fields map[string]*field // a value has one, with an empty name
-	// rest has the versions that say nothing about the present content: deletes, and values that have ended and are not hidden. The
+	typ     Type
+	expires int64             // when the key expires; 0: never
+	life    version.Life      // that changes continue, and that expires then; 0: nothing exists
+	latest  []byte            // the name of the field that was written last
+	fields  map[string]*field // a value has one, with an empty name
+	// rest has the versions that say nothing about the present content: deletes, and values that have expired and are not hidden. The
 	// next change replaces them.
 	rest []*version.Version
 }
 
-// isGone reports whether a version was deleted or has ended.
+// isGone reports whether a version was deleted or has expired.
 func (c *content) isGone(v *version.Version, h head) bool {
 	return c.IsGone(v, h.typ == Value && h.counts)
 }
@@ -65,7 +65,7 @@ func (c *content) findType(set version.Siblings, as Type) {
 	case newest == nil:
 		c.typ = as
 	case c.typ == Value && put != nil:
-		c.ends, c.life = c.ExpiryOf(put), put.LifeOf()
+		c.expires, c.life = c.ExpiryOf(put), put.LifeOf()
 	default:
 		c.latest = nameOf(newest)
 		c.findLife(set)
@@ -81,7 +81,7 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 		h := headOf(v)
 		gone := c.isGone(v, h)
 		switch {
-		case v.Kind == version.End: // only another end of its life replaces it
+		case v.Kind == version.Expiry: // only another expiry version of its life replaces it
 		case gone && c.IsHidden(v):
 			if h.typ == c.typ && h.typ != None && (wants == nil || wants(nameOf(v))) {
 				c.field(nameOf(v)).addHidden(v, h)
@@ -117,7 +117,7 @@ func (c *content) findLife(set version.Siblings) {
 		}
 	}
 	c.life = c.Longest(visible)
-	c.ends = visible[c.life]
+	c.expires = visible[c.life]
 }
 
 // partOf returns the content of a version. A whole value is a part without a field. The type is None if the
@@ -171,7 +171,7 @@ func (c *content) field(name []byte) *field {
 	return f
 }
 
-// add adds a version of the field. gone means that it was deleted or has ended, so its share is one that was seen.
+// add adds a version of the field. gone means that it was deleted or has expired, so its share is one that was seen.
 func (f *field) add(v *version.Version, p *part, gone bool) {
 	f.versions = append(f.versions, v)
 	f.tally.seen = append(f.tally.seen, p.seen...)
@@ -278,9 +278,9 @@ func (c content) shown(clock version.Clock) (Type, []Field) {
 	return c.typ, fields
 }
 
-// Ends returns when a key ends, in Unix nanoseconds, or 0 if it never does.
-func Ends(set version.Siblings, at int64) int64 {
-	return read(set, at, None, func([]byte) bool { return false }).ends
+// ExpiryOf returns when a key expires, in Unix nanoseconds, or 0 if it never does.
+func ExpiryOf(set version.Siblings, at int64) int64 {
+	return read(set, at, None, func([]byte) bool { return false }).expires
 }
 
 // AsValues returns a set as readers see it who know only values: a counter is one value with its number. typ is
@@ -301,7 +301,7 @@ func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type
 			return c.siblings(set, f), Value
 		}
 		if text, exists := f.value(set.Clock); exists {
-			return version.Siblings{Clock: set.Clock, Versions: []version.Version{f.shown(text, c.ends)}}, Value
+			return version.Siblings{Clock: set.Clock, Versions: []version.Version{f.shown(text, c.expires)}}, Value
 		}
 	}
 	return deleted(set), Value
@@ -335,17 +335,17 @@ func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
 }
 
 // shown returns the newest version of the field, with what readers see as its data.
-func (f *field) shown(text []byte, ends int64) version.Version {
+func (f *field) shown(text []byte, expires int64) version.Version {
 	latest := f.versions[0]
 	for _, v := range f.versions {
 		if isNewer(v, latest) {
 			latest = v
 		}
 	}
-	return version.Version{Dot: latest.Dot, WriteID: latest.WriteID, Timestamp: latest.Timestamp, Expires: ends, Data: text}
+	return version.Version{Dot: latest.Dot, WriteID: latest.WriteID, Timestamp: latest.Timestamp, Expires: expires, Data: text}
 }
 
-// deleted returns the set of a key whose versions have all been deleted or have ended.
+// deleted returns the set of a key whose versions have all been deleted or have expired.
 func deleted(set version.Siblings) version.Siblings {
 	out := version.Siblings{Clock: set.Clock, Versions: make([]version.Version, len(set.Versions))}
 	for i := range set.Versions {

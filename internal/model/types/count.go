@@ -12,7 +12,7 @@ import (
 // tally adds the shares of a counter. Sums wrap around, so their order does not matter.
 type tally struct {
 	live []share  // present in the set, with a version each
-	seen []amount // replaced by puts and deletes, or ended in a key that does not hide
+	seen []amount // replaced by puts and deletes, or expired in a key that does not hide
 }
 
 // fewAmounts is enough for most counters. Functions that run for each field of a map keep so many on the stack.
@@ -45,7 +45,7 @@ func remaining(a *amount, seen []amount) (rest int64, left bool) {
 }
 
 // isVoid reports whether the actor of a share has begun another one since, which should carry it and does not. So the actor
-// has seen its end.
+// has seen that it was deleted or has expired.
 func (t *tally) isVoid(a *amount) bool {
 	return slices.ContainsFunc(t.live, func(s share) bool {
 		follows := s.actor == a.actor && s.first > a.first && !s.carries(a)

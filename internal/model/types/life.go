@@ -44,25 +44,25 @@ func (w *writer) linkLives(ttlFollows bool) {
 	links, replaced := w.content.Links(w.set, w.stamp.ID, w.shrunk, born)
 	w.writes, w.replaced = append(w.writes, links...), append(w.replaced, replaced...)
 	if born != 0 && !ttlFollows && w.content.WasEmptied() {
-		w.writes = append(w.writes, w.stamp.endOf(w.life))
+		w.writes = append(w.writes, w.stamp.expiryVersion(w.life))
 	}
 }
 
-// endOf returns the version that gives a life the expiry of the stamp.
-func (s *Stamp) endOf(life version.Life) version.Write {
-	return version.Write{ID: s.ID, Tombstone: true, Timestamp: s.Wall, Expires: s.Expires, Kind: version.End, Life: life}
+// expiryVersion returns the version that gives a life the expiry of the stamp.
+func (s *Stamp) expiryVersion(life version.Life) version.Write {
+	return version.Write{ID: s.ID, Tombstone: true, Timestamp: s.Wall, Expires: s.Expires, Kind: version.Expiry, Life: life}
 }
 
-// spares reports whether a version must stay, because only a clock that may be wrong says that it has ended.
+// spares reports whether a version must stay, because only a clock that may be wrong says that it has expired.
 func (w *writer) spares(v *version.Version) bool {
 	return w.stamp.Unsure && w.content.HasExpired(v, w.content.At) && !bug.On(bug.TrustUncomparedClock)
 }
 
-// end sets when a key ends. It writes one version without data for each life that has not ended, and replaces only
-// the ends of these lives.
+// expire sets when a key expires. It writes one version without data for each life that has not expired, and replaces only
+// the expiry versions of these lives.
 //
-// The result has no Delta, because an owner that has dropped the data at an earlier end needs the whole key.
-func end(set version.Siblings, s Stamp) Result {
+// The result has no Delta, because an owner that has dropped the data at an earlier expiry needs the whole key.
+func expire(set version.Siblings, s Stamp) Result {
 	if !s.Lives || bug.On(bug.EndWritesAgain) {
 		return writeAgain(set, s)
 	}
@@ -77,11 +77,11 @@ func end(set version.Siblings, s Stamp) Result {
 	if len(lives) == 0 {
 		return Result{Set: set}
 	}
-	return Result{Set: c.Expire(set, lives, s.Actor, s.endOf(0)), Number: 1}
+	return Result{Set: c.Expire(set, lives, s.Actor, s.expiryVersion(0)), Number: 1}
 }
 
-// writeAgain sets when a key ends in a form that members without core.FormatLives read: it writes all fields again with
-// the end. They keep their times, so a field that another node changes meanwhile is still newer.
+// writeAgain sets when a key expires in a form that members without core.FormatLives read: it writes all fields again with
+// the expiry. They keep their times, so a field that another node changes meanwhile is still newer.
 func writeAgain(set version.Siblings, s Stamp) Result {
 	w := writer{set: set, stamp: s, content: read(set, s.Wall, None, nil)}
 	number := int64(0)

@@ -30,7 +30,7 @@ func FieldsOverLimit(set version.Siblings, at int64) int {
 	return max(0, len(fields)-MaxFields)
 }
 
-// A remnant is what a counter in a map leaves when it is removed or has ended: a version that says how much of each
+// A remnant is what a counter in a map leaves when it is removed or has expired: a version that says how much of each
 // share is gone. Readers need it if a node has continued its share without knowing that.
 const (
 	// keptRemnants is how many remnants a key may have before Trim removes any. Below it they cost less than sending

@@ -77,8 +77,8 @@ func TestTrimModel(t *testing.T) {
 	})
 }
 
-// The shares of a map that has ended are remnants too. The node that trims keeps only those of other nodes.
-func TestTrimEndedShares(t *testing.T) {
+// The shares of a map that has expired are remnants too. The node that trims keeps only those of other nodes.
+func TestTrimExpiredShares(t *testing.T) {
 	c := newCounted()
 	n0, n1 := &c.nodes[0], &c.nodes[1]
 	apply := func(n *countedNode, set version.Siblings, change Change, expires int64) version.Siblings {
@@ -91,7 +91,7 @@ func TestTrimEndedShares(t *testing.T) {
 	}
 	set := apply(n0, version.Siblings{}, Change{Action: Add, Field: []byte("own"), Number: 1}, 0)
 	set = apply(n1, set, Change{Action: Add, Field: []byte("other"), Number: 1}, 0)
-	set = expiry.Drop(apply(n0, set, Change{Action: End}, 5), 5)
+	set = expiry.Drop(apply(n0, set, Change{Action: Expire}, 5), 5)
 	set, _ = trim(set, c.actor(n0), set.Clock)
 	var left []string
 	for i := range set.Versions {

@@ -26,7 +26,7 @@ func SnapshotOf(set version.Siblings, at int64) *Snapshot {
 	if len(fields) == 0 {
 		return &Snapshot{}
 	}
-	return &Snapshot{Type: typ, Fields: fields, Expires: c.ends}
+	return &Snapshot{Type: typ, Fields: fields, Expires: c.expires}
 }
 
 // TypeOf returns the type that Read returns. It is faster for large sets and maps.

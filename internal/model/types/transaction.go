@@ -95,7 +95,7 @@ func (s *Step) Holds(set version.Siblings, at int64) bool {
 			return false
 		}
 	}
-	return s.If.Allow(Ends(set, at), s.Expires)
+	return s.If.Allow(ExpiryOf(set, at), s.Expires)
 }
 
 // Adds returns the type of the data that the step adds, or None if it adds none.

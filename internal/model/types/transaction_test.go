@@ -10,7 +10,7 @@ import (
 func FuzzTransaction(f *testing.F) {
 	found := &Snapshot{Type: Map, Fields: []Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5}
 	all := (&Update{Transaction: &Transaction{Expected: found.Digest(), Waited: time.Second, Steps: []Step{
-		{Kind: StepPut, If: IfMissing, Value: []byte("v"), Expires: 7}, {Update: EndUpdate(), If: IfEarlier}, {Kind: StepDelete},
+		{Kind: StepPut, If: IfMissing, Value: []byte("v"), Expires: 7}, {Update: ExpireUpdate(), If: IfEarlier}, {Kind: StepDelete},
 	}}}).Encode()
 	if u, err := DecodeUpdate(all); err != nil || !bytes.Equal(u.Encode(), all) {
 		f.Fatalf("decoded %+v, %v", u.Transaction, err)

@@ -32,7 +32,7 @@ const (
 	Add           // adds Number to a counter, or to a field of a map
 	Put           // adds a member to a set, or sets a field of a map
 	Remove        // removes a member or field
-	End           // sets when the key ends. It applies to all types, and is the only change of an Update.
+	Expire        // sets when the key expires. It applies to all types, and is the only change of an Update.
 
 	actions = iota
 )
@@ -61,11 +61,11 @@ func (u *Update) Counts() bool {
 	return slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
 }
 
-// IsEnd reports whether the update only sets when the key ends.
-func (u *Update) IsEnd() bool { return !u.IsTransaction() && u.Changes[0].Action == End }
+// IsExpire reports whether the update only sets when the key expires.
+func (u *Update) IsExpire() bool { return !u.IsTransaction() && u.Changes[0].Action == Expire }
 
-// EndUpdate returns the update that sets when a key of any type ends.
-func EndUpdate() *Update { return &Update{Changes: []Change{{Action: End}}} }
+// ExpireUpdate returns the update that sets when a key of any type expires.
+func ExpireUpdate() *Update { return &Update{Changes: []Change{{Action: Expire}}} }
 
 // Encode returns the encoding: the type (1 byte), the number of changes, and for each change its action (1 byte),
 // field, value and number.
@@ -139,7 +139,7 @@ func (u *Update) Check() error {
 		c := &u.Changes[i]
 		possible := c.Action > 0 && c.Action < actions && u.Type <= MaxType
 		switch {
-		case c.Action == End:
+		case c.Action == Expire:
 			possible = len(u.Changes) == 1
 		case u.Type == Value:
 			possible = c.Action == Add && len(u.Changes) == 1 && len(c.Field) == 0
@@ -163,15 +163,15 @@ type Stamp struct {
 	ID    version.WriteID
 	Actor version.Actor
 	Wall  int64 // Unix nanoseconds
-	// Expires is when the key ends. If it is 0, an update with End removes the end, and other updates keep it.
+	// Expires is when the key expires. If it is 0, an update with Expire removes the expiry, and other updates keep it.
 	Expires int64
-	// Lives says that all members read named lives, and ends that are versions of their own.
+	// Lives says that all members read named lives, and expiries that are versions of their own.
 	Lives bool
 	// Ordered says that all members read the order of the amounts that a share carries.
 	Ordered bool
 	// Hides says that all members read the births of lives, and keep expired content hidden.
 	Hides bool
-	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.
+	// Unsure says that the clock was not compared with others. What has expired by it is not replaced.
 	Unsure bool
 }
 
@@ -182,7 +182,7 @@ type Result struct {
 	// amounts of. Merging it into the set before the update yields Set.
 	Delta version.Siblings
 	// Number is the new number after Add. Otherwise it is the number of fields that were created, removed, or
-	// given an end.
+	// given an expiry.
 	Number int64
 	// Grows says that readers see more members or fields than before.
 	Grows bool
@@ -195,20 +195,20 @@ type Result struct {
 func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
 	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
 	s.Hides = s.Hides || set.Hides()
-	if u.IsEnd() {
-		return end(set, s), contract.CodeOK
+	if u.IsExpire() {
+		return expire(set, s), contract.CodeOK
 	}
 	r, code := u.changeFields(set, s)
 	if code != contract.CodeOK || s.Expires == 0 || bug.On(bug.ChangeDropsTTL) {
 		return r, code
 	}
-	if ended := end(r.Set, s); ended.Number > 0 {
-		r.Set, r.Delta = ended.Set, ended.Delta
+	if withTTL := expire(r.Set, s); withTTL.Number > 0 {
+		r.Set, r.Delta = withTTL.Set, withTTL.Delta
 	}
 	return r, code
 }
 
-// changeFields applies the changes of members, fields and numbers, and keeps the end of the key.
+// changeFields applies the changes of members, fields and numbers, and keeps the expiry of the key.
 func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.Code) {
 	last := make(map[string]int, len(u.Changes)) // the last change of each field counts
 	for i := range u.Changes {
@@ -220,7 +220,7 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 	if w.content.typ != u.Type {
 		return Result{}, contract.CodeWrongType
 	}
-	w.stamp.Expires, w.life = w.content.ends, w.chooseLife()
+	w.stamp.Expires, w.life = w.content.expires, w.chooseLife()
 	if s.Unsure {
 		w.stamp.Wall = expiry.AfterDropped(set, s.Wall)
 	}
@@ -258,11 +258,11 @@ func (u *Update) Repeated(set version.Siblings, written version.WriteID, at int6
 		}
 		return number
 	}
-	if u.IsEnd() {
+	if u.IsExpire() {
 		return 1
 	}
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.WriteID == written && v.Kind != version.End {
+		if v := &set.Versions[i]; v.WriteID == written && v.Kind != version.Expiry {
 			number++
 		}
 	}
@@ -314,7 +314,7 @@ func (w *writer) change(c *Change) (number int64, code contract.Code) {
 		if exists {
 			number = 1
 		}
-	case End: // is the only change of an update; see end
+	case Expire: // is the only change of an update; see expire
 	}
 	return number, contract.CodeOK
 }

@@ -79,9 +79,9 @@ func (r *replica) incr(total int64) {
 	r.apply(Value, 0, total, contract.CodeOK, Change{Action: Add, Number: 1})
 }
 
-func (r *replica) end(at, number int64) {
+func (r *replica) expire(at, number int64) {
 	r.t.Helper()
-	r.apply(None, at, number, contract.CodeOK, Change{Action: End})
+	r.apply(None, at, number, contract.CodeOK, Change{Action: Expire})
 }
 
 // put writes a whole value as a client does who has seen all of the key, and del deletes it.
@@ -186,48 +186,48 @@ func TestCounterAndPut(t *testing.T) {
 	}
 }
 
-// A counter with an end begins again after it, also if another node has counted without knowing of the end.
-func TestCounterEnds(t *testing.T) {
+// A counter with an expiry begins again after it, also if another node has counted without knowing of the expiry.
+func TestCounterExpires(t *testing.T) {
 	a, b := replicas(t)
 	a.incr(1)
 	exchange(a, b, "value =1")
 	b.incr(2)
-	a.end(1000, 1)
+	a.expire(1000, 1)
 	exchange(a, b, "value =2")
 	a.incr(3)
 	a.wall, b.wall = 1000, 1001
 	a.shows("none")
-	b.end(5000, 0)
+	b.expire(5000, 0)
 	a.incr(1)
 	exchange(a, b, "value =1")
 	b.incr(2)
-	a.end(0, 1)
+	a.expire(0, 1)
 	exchange(a, b, "value =2")
 	if a.set.Versions[0].Expires != 0 {
 		t.Errorf("it still ends: %s", describe(a.set))
 	}
 }
 
-// Who sets when a value ends does not hide a newer value.
-func TestEndBesidePut(t *testing.T) {
+// Who sets when a value expires does not hide a newer value.
+func TestExpiryBesidePut(t *testing.T) {
 	a, b := replicas(t)
 	a.put("old")
 	exchange(a, b, "value =old")
 	b.put("new")
 	a.wall += 100
-	a.end(5000, 1)
+	a.expire(5000, 1)
 	exchange(a, b, "value =new")
-	if at := Ends(a.set, a.wall); at != 0 {
+	if at := ExpiryOf(a.set, a.wall); at != 0 {
 		t.Errorf("the new value ends at %d", at)
 	}
 }
 
-// All fields of a set or map end together, and new ones too.
-func TestMapEnds(t *testing.T) {
+// All fields of a set or map expire together, and new ones too.
+func TestMapExpires(t *testing.T) {
 	a, b := replicas(t)
 	a.hset(1, "x", "1")
 	a.hincrby(5, "n", 5)
-	a.end(1000, 1)
+	a.expire(1000, 1)
 	a.hset(1, "y", "2")
 	exchange(a, b, "map n=5 x=1 y=2")
 	a.wall = 1000
@@ -245,7 +245,7 @@ func TestRefusedUpdates(t *testing.T) {
 		"a set has no such":     {Type: Set, Changes: []Change{{Action: Add}}},
 		"a value has no such":   {Type: Value, Changes: []Change{{Action: Put}}},
 		"a none has no such":    {Changes: []Change{{Action: Put}}},
-		"a map has no such":     {Type: Map, Changes: []Change{{Action: End}, {Action: Put}}},
+		"a map has no such":     {Type: Map, Changes: []Change{{Action: Expire}, {Action: Put}}},
 		"at most 2048 are allo": {Type: Map, Changes: []Change{{Action: Put, Field: make([]byte, id.MaxKeyBytes+1)}}},
 	} {
 		if _, err := DecodeUpdate(u.Encode()); err == nil || !strings.Contains(err.Error(), want) {
@@ -289,8 +289,8 @@ func FuzzParts(f *testing.F) {
 	})
 }
 
-// A value has ended, and was dropped. Then a node counts whose clock is behind that end.
-func TestCountAfterADroppedEndStays(t *testing.T) {
+// A value has expired, and was dropped. Then a node counts whose clock is behind that expiry.
+func TestCountAfterADroppedExpiryStays(t *testing.T) {
 	a, _ := replicas(t)
 	a.write(version.Write{Data: []byte("5"), Expires: 1000})
 	u := Update{Type: Value, Changes: []Change{{Action: Add, Number: 1}}}
@@ -325,7 +325,7 @@ func TestHiddenTypeStays(t *testing.T) {
 func TestHiddenTypeKeepsItsExpiry(t *testing.T) {
 	a, b := replicas(t)
 	a.sadd(1, "x")
-	a.end(500, 1)
+	a.expire(500, 1)
 	b.wall = 200
 	b.incr(1)
 	exchange(a, b, "value =1")

@@ -222,8 +222,8 @@ func (d *decoder) version(v *Version) {
 	}
 	v.Timestamp = int64(d.LittleEndian64("timestamp"))
 	if flags&flagExpires != 0 {
-		if v.Expires = int64(d.LittleEndian64("end")); v.Expires == 0 {
-			d.Failf("the end of a value is 0")
+		if v.Expires = int64(d.LittleEndian64("expiry")); v.Expires == 0 {
+			d.Failf("the expiry of a value is 0")
 		}
 	}
 	if flags&flagLife != 0 {
@@ -238,14 +238,14 @@ func (d *decoder) version(v *Version) {
 	}
 	v.Dropped = flags&flagDropped != 0
 	switch {
-	case flags&flagsEnd == flagsEnd:
-		v.Kind = End
+	case flags&flagsExpiry == flagsExpiry:
+		v.Kind = Expiry
 	case flags&flagPart != 0:
 		v.Kind = Part
 	case flags&flagCount != 0:
 		v.Kind = Count
 	}
-	if v.Tombstone && (v.Expires != 0 && v.Kind != End || v.Kind == Part || v.Dropped) || !v.fitsLife() {
+	if v.Tombstone && (v.Expires != 0 && v.Kind != Expiry || v.Kind == Part || v.Dropped) || !v.fitsLife() {
 		d.Failf("flags %#x contradict each other", flags)
 	}
 	size := d.ShortestUvarint(math.MaxInt64, "length of the data")

@@ -22,7 +22,7 @@ import (
 //	dot      = index of the actor, gap
 //	versions = number, {version}
 //	version  = index of the actor, counter, flags (1 byte), write ID (16 bytes, if its
-//	           flag is set), timestamp (8 bytes), end (8 bytes, if its flag is set),
+//	           flag is set), timestamp (8 bytes), expiry (8 bytes, if its flag is set),
 //	           life (8 bytes, if its flag is set), birth (8 bytes, if its flag is set),
 //	           length, data
 //
@@ -41,9 +41,9 @@ const (
 	flagDropped
 	flagPart // since core.FormatTypes, and the next one too
 	flagCount
-	flagLife // since core.FormatLives, and flagsEnd too
-	flagBorn // since core.FormatRounds
-	flagsEnd = flagPart | flagCount
+	flagLife    // since core.FormatLives, and flagsExpiry too
+	flagBorn    // since core.FormatRounds
+	flagsExpiry = flagPart | flagCount
 )
 
 // The sizes of the shortest encodings. Decoders use them to limit allocations: the memory for a
@@ -269,8 +269,8 @@ func (v *Version) flags() byte {
 		f |= flagPart
 	case Count:
 		f |= flagCount
-	case End:
-		f |= flagsEnd
+	case Expiry:
+		f |= flagsExpiry
 	}
 	return f
 }

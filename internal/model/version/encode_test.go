@@ -224,7 +224,7 @@ func TestDecodeSiblingsErrors(t *testing.T) {
 		"not sorted":               {join(clock, 2, version(0, 2, 0), 0, version(0, 1, 0), 0), "must be sorted"},
 		"actors not sorted":        {join(clock, 2, version(1, 1, 0), 0, version(0, 1, 0), 0), "follows index 1"},
 		"short birth":              {join(clock, 1, version(0, 1, 128), 0), "birth: 8 bytes needed"},
-		"end of zero":              {join(clock, 1, version(0, 1, 4), make([]byte, 8), 0), "the end of a value is 0"},
+		"end of zero":              {join(clock, 1, version(0, 1, 4), make([]byte, 8), 0), "the expiry of a value is 0"},
 		"tombstone with an end":    {join(clock, 1, version(0, 1, 5), 1, make([]byte, 7), 0), "flags 0x5 contradict"},
 		"dropped tombstone":        {join(clock, 1, version(0, 1, 9), 0), "flags 0x9 contradict"},
 		"life of zero":             {join(clock, 1, version(0, 1, 0x50), make([]byte, 8), 0), "the name of a life is 0"},

@@ -97,7 +97,7 @@ func versionOf(d Dot) Version {
 	v := Version{Dot: d, Timestamp: -int64(d.Counter), WriteID: WriteID{byte(d.Counter)}}
 	v.Kind = Kind(d.Counter % 5 % 3)
 	if d.Counter == 5 {
-		v.Kind, v.Tombstone, v.Life, v.Expires = End, true, 7, 2
+		v.Kind, v.Tombstone, v.Life, v.Expires = Expiry, true, 7, 2
 		return v
 	}
 	if v.Kind == Part && d.Counter%3 != 0 {

@@ -54,8 +54,8 @@ func TestIdentityExcludesData(t *testing.T) {
 	if a, b := small.AppendIdentity(nil), large.AppendIdentity(nil); !bytes.Equal(a, b) || len(b) > 64 {
 		t.Errorf("the identities have %d and %d bytes; want equal ones that do not depend on the data", len(a), len(b))
 	}
-	ends, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Data: []byte("x"), Expires: 5})
-	if a, b := ends.AppendIdentity(nil), dropped(ends, 5).AppendIdentity(nil); !bytes.Equal(a, b) {
+	expiring, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Data: []byte("x"), Expires: 5})
+	if a, b := expiring.AppendIdentity(nil), dropped(expiring, 5).AppendIdentity(nil); !bytes.Equal(a, b) {
 		t.Error("a value has another identity when its data was dropped")
 	}
 	gone, _ := Siblings{}.Put(Clock{}, actor("a1"), Write{Tombstone: true})

@@ -45,12 +45,12 @@ func (v *Version) LifeOf() Life {
 	return max(v.Life, Unnamed)
 }
 
-// fitsLife reports whether v has a name of a life only if its kind allows one. An end must have one, and so must a birth.
+// fitsLife reports whether v has a name of a life only if its kind allows one. An expiry version must have one, and so must a birth.
 func (v *Version) fitsLife() bool {
 	if v.Born != 0 && v.Life <= OwnLife {
 		return false
 	}
-	if v.Kind == End {
+	if v.Kind == Expiry {
 		return v.Tombstone && v.Life != 0
 	}
 	return v.Life == 0 || v.Kind != Value && !v.Tombstone
@@ -61,10 +61,10 @@ func (s Siblings) HasLives() bool {
 	return slices.ContainsFunc(s.Versions, func(v Version) bool { return v.Life != 0 })
 }
 
-// CountEnds returns the number of versions of the kind End.
-func (s Siblings) CountEnds() (n int) {
+// CountExpiries returns the number of versions of the kind Expiry.
+func (s Siblings) CountExpiries() (n int) {
 	for i := range s.Versions {
-		if s.Versions[i].Kind == End {
+		if s.Versions[i].Kind == Expiry {
 			n++
 		}
 	}
@@ -72,7 +72,7 @@ func (s Siblings) CountEnds() (n int) {
 }
 
 // IsLink reports whether v is a link, with which a life that has lost members goes on extending others (expiry.View.Links).
-func (v *Version) IsLink() bool { return v.Kind == End && v.Born != 0 }
+func (v *Version) IsLink() bool { return v.Kind == Expiry && v.Born != 0 }
 
 // Hides reports whether expiry only hides the members, fields and shares of s. That begins with the first change under
 // core.FormatRounds.

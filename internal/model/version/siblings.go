@@ -17,12 +17,12 @@ type Version struct {
 	Dot       Dot
 	WriteID   WriteID // of the client's write; zero if there is none
 	Timestamp int64   // wall clock of the coordinator in Unix nanoseconds; only informative
-	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never. See expiry.Key.ExpiryOf.
-	Tombstone bool    // the write was a delete, or has set an end; Data is empty
-	Dropped   bool    // the value has ended, and this copy has no Data any more, unless it is a Count
+	Expires   int64   // when the value expires, in Unix nanoseconds; 0: never. See expiry.Key.ExpiryOf.
+	Tombstone bool    // the write was a delete, or has set an expiry; Data is empty
+	Dropped   bool    // the value has expired, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
-	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and ends, and before core.FormatRounds
+	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before core.FormatRounds
 	Data      []byte // immutable
 }
 
@@ -36,8 +36,8 @@ const (
 	// Count is a part that counts. Its data is kept until the version is replaced or forgotten, also by
 	// deletes, so that later versions of the same count can be compared with it.
 	Count
-	// End is a tombstone that says when a life of the key ends, or that it never does. It has no data. Links have this kind too.
-	End
+	// Expiry is a tombstone that says when a life of the key expires, or that it never does. It has no data. Links have this kind too.
+	Expiry
 )
 
 // sameWrite reports whether v and o can be copies of one version. The data of a dropped copy is
@@ -108,7 +108,7 @@ func (s Siblings) FindAll(writes []Write) Clock {
 	return dotsClock(dots)
 }
 
-// CountParts returns the number of versions that are parts of a counter, set or map, or ends.
+// CountParts returns the number of versions that are parts of a counter, set or map, or expiry versions.
 func (s Siblings) CountParts() (n int) {
 	for i := range s.Versions {
 		if s.Versions[i].Kind != Value {
@@ -127,9 +127,9 @@ func (s Siblings) HasCounts() bool {
 func (v *Version) IsLive() bool { return !v.Tombstone && !v.Dropped }
 
 // IsDelete reports whether v is the tombstone of a delete or removal.
-func (v *Version) IsDelete() bool { return v.Tombstone && v.Kind != End }
+func (v *Version) IsDelete() bool { return v.Tombstone && v.Kind != Expiry }
 
-// Live returns the versions that have values, sorted by dot. They may have ended; see expiry.ReadAt.
+// Live returns the versions that have values, sorted by dot. They may have expired; see expiry.ReadAt.
 func (s Siblings) Live() []Version {
 	live := 0
 	for i := range s.Versions {
@@ -355,7 +355,7 @@ func (s Siblings) WithoutVersions(gone Clock) Siblings {
 // a mints the dot. Its counter is above all counters of a in the clock and in ctx.
 //
 // The new version replaces the versions that ctx covers. The new clock also covers ctx, so that
-// covered versions that arrive later are removed. The data and the end of a tombstone are ignored.
+// covered versions that arrive later are removed. The data and the expiry of a tombstone are ignored.
 //
 // Put panics if a is invalid. It also panics if a has no counters left, which only happens with a
 // forged clock.
@@ -375,10 +375,10 @@ func (s Siblings) Put(ctx Clock, a Actor, w Write) (Siblings, Dot) {
 // version returns the version that w creates.
 func (w *Write) version(dot Dot) Version {
 	v := Version{Dot: dot, WriteID: w.ID, Tombstone: w.Tombstone, Timestamp: w.Timestamp, Expires: w.Expires, Kind: w.Kind, Data: w.Data}
-	if w.Kind == End || w.Kind != Value && !w.Tombstone {
+	if w.Kind == Expiry || w.Kind != Value && !w.Tombstone {
 		v.Life, v.Born = w.Life, w.Born
 	}
-	if w.Tombstone && w.Kind != End {
+	if w.Tombstone && w.Kind != Expiry {
 		v.Expires = 0
 		if w.Kind != Count {
 			v.Kind, v.Data = Value, nil
@@ -472,16 +472,16 @@ func (s Siblings) Validate() error {
 			return fmt.Errorf("%w siblings: %s follows %s; versions must be sorted by dot, without duplicates", ErrMalformed, v.Dot, s.Versions[i-1].Dot)
 		case !s.Clock.Covers(v.Dot):
 			return fmt.Errorf("%w siblings: the clock does not cover the version %s", ErrMalformed, v.Dot)
-		case v.Kind > End:
+		case v.Kind > Expiry:
 			return fmt.Errorf("%w siblings: the version %s is of the unknown kind %d", ErrMalformed, v.Dot, v.Kind)
 		case v.Tombstone && v.Kind == Part:
 			return fmt.Errorf("%w siblings: the tombstone %s is a part", ErrMalformed, v.Dot)
 		case v.Tombstone && len(v.Data) > 0 && v.Kind != Count:
 			return fmt.Errorf("%w siblings: the tombstone %s has %d bytes of data", ErrMalformed, v.Dot, len(v.Data))
 		case !v.fitsLife():
-			return fmt.Errorf("%w siblings: the version %s has a life that does not fit its kind, or is an end and no tombstone", ErrMalformed, v.Dot)
-		case v.Tombstone && v.Expires != 0 && v.Kind != End:
-			return fmt.Errorf("%w siblings: the tombstone %s has a time at which it ends", ErrMalformed, v.Dot)
+			return fmt.Errorf("%w siblings: the version %s has a life that does not fit its kind, or is an expiry version and no tombstone", ErrMalformed, v.Dot)
+		case v.Tombstone && v.Expires != 0 && v.Kind != Expiry:
+			return fmt.Errorf("%w siblings: the tombstone %s has a time at which it expires", ErrMalformed, v.Dot)
 		case v.Dropped && (v.Tombstone || len(v.Data) > 0 && v.Kind != Count):
 			return fmt.Errorf("%w siblings: the value of %s was dropped, but it is a tombstone or has data", ErrMalformed, v.Dot)
 		}

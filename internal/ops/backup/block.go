@@ -78,7 +78,7 @@ func Digest(set version.Siblings, at int64) uint64 {
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		holdsFor := func(o version.Version) bool { return o.LifeOf() == v.Life && isLive(&o) }
-		if isLive(v) || v.Kind == version.End && slices.ContainsFunc(set.Versions, holdsFor) {
+		if isLive(v) || v.Kind == version.Expiry && slices.ContainsFunc(set.Versions, holdsFor) {
 			b = append(append(b, v.Dot.Actor.Node...), 0) // no node ID has a zero byte
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Start)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Seq)

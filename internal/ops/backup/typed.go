@@ -11,7 +11,7 @@ import (
 // contentOf returns the set or map that a set of versions is at a time.
 func contentOf(set version.Siblings, at int64) Value {
 	typ, fields := types.Read(set, at)
-	v := Value{Type: typ, Data: appendFields(nil, fields), Expires: types.Ends(set, at)}
+	v := Value{Type: typ, Data: appendFields(nil, fields), Expires: types.ExpiryOf(set, at)}
 	for i := range set.Versions {
 		if part := &set.Versions[i]; part.IsLive() { // what a replaced key leaves behind is newer than the restored content
 			v.Timestamp = max(v.Timestamp, part.Timestamp)

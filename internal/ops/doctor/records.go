@@ -122,7 +122,7 @@ func (c *checker) countKey(key, value []byte, set version.Siblings) {
 	d := &c.report.Data
 	d.Bytes += uint64(len(key) + len(value))
 	live := len(set.Live())
-	d.Tombstones += uint64(len(set.Versions) - live - set.CountEnds())
+	d.Tombstones += uint64(len(set.Versions) - live - set.CountExpiries())
 	if live == 0 {
 		d.Deleted++
 		return
@@ -150,7 +150,7 @@ func (c *checker) noteLimits(key []byte, set version.Siblings) {
 	if n := set.Size(); n > id.MaxSetBytes {
 		c.note("%s has a sibling set of %d bytes; puts are refused above %d", recordName(key), n, id.MaxSetBytes)
 	}
-	typed := parts > set.CountEnds()
+	typed := parts > set.CountExpiries()
 	if n := set.Unused(); typed && n >= id.MaxClockEntries {
 		c.note("%s has %d unused clock entries; from %d on, additions can be refused until entries are removed", recordName(key), n, id.MaxClockEntries)
 	}

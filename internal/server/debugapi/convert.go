@@ -205,8 +205,8 @@ const (
 )
 
 // kindNames returns these names by kind.
-func kindNames() [version.End + 1]string {
-	return [...]string{version.Part: kindPart, version.Count: kindCount, version.End: kindEnd}
+func kindNames() [version.Expiry + 1]string {
+	return [...]string{version.Part: kindPart, version.Count: kindCount, version.Expiry: kindEnd}
 }
 
 // dot returns the dot, checked.

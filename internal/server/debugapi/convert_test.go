@@ -312,7 +312,7 @@ func TestMalformedMembers(t *testing.T) {
 func TestLivesRoundTrip(t *testing.T) {
 	set, _ := version.Siblings{}.PutAll(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, []version.Write{
 		{Kind: version.Part, Life: 1<<63 | 7, Data: []byte("x")},
-		{Kind: version.End, Life: 1<<63 | 7, Tombstone: true, Expires: 100},
+		{Kind: version.Expiry, Life: 1<<63 | 7, Tombstone: true, Expires: 100},
 	})
 	for _, want := range []version.Siblings{set, expiry.Drop(set, 100)} {
 		for i, v := range versionsOf(want) {

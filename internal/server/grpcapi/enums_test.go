@@ -40,7 +40,7 @@ func wantNumbers[T ~uint8](t *testing.T, api map[string]int32, node map[string]T
 }
 
 func TestUnknownActionsBecomeZero(t *testing.T) {
-	for _, a := range []dynamov1.Action{-1, -255, dynamov1.Action(types.End), 257, math.MaxInt32} {
+	for _, a := range []dynamov1.Action{-1, -255, dynamov1.Action(types.Expire), 257, math.MaxInt32} {
 		if got := known(a, types.Remove); got != 0 {
 			t.Errorf("the action %d becomes %d", a, got)
 		}

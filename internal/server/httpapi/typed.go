@@ -46,7 +46,7 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	}
 	h := head{}
 	h.result(q, &result)
-	if ends := types.Ends(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && ends != 0 {
+	if ends := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && ends != 0 {
 		h.time(HeaderExpires, ends)
 	}
 	h.setIn(w.Header())

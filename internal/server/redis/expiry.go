@@ -63,7 +63,7 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 				if e.IsPast(now()) && unconditional && expiry.HasContent(r.result.Set, false) {
 					r.removeAt(e, false)
 				}
-			case !only.Allow(types.Ends(r.result.Set, now()), e.At):
+			case !only.Allow(types.ExpiryOf(r.result.Set, now()), e.At):
 			case !e.IsPast(now()):
 				r.then = func(r *request) { r.found = r.result.Number > 0 }
 				r.end(e.At, false)
@@ -83,13 +83,13 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 func (c *call) extend(at int64) {
 	c.reply = func(c *call, w *writer) { w.truth(c.first.result.Number > 0) }
 	r := c.add(c.key)
-	r.Op, r.Update, r.Options = core.OpUpdate, types.EndUpdate(), core.Options{Expires: at, IfExists: true}
+	r.Op, r.Update, r.Options = core.OpUpdate, types.ExpireUpdate(), core.Options{Expires: at, IfExists: true}
 	r.start(&r.Request)
 }
 
 // persist replies 1 if the key still had an end when it was changed. Another client may have removed it since the read.
 func persist(c *call, _ [][]byte) {
-	hasEnd := func(r *request) bool { return types.Ends(r.result.Set, now()) != 0 }
+	hasEnd := func(r *request) bool { return types.ExpiryOf(r.result.Set, now()) != 0 }
 	c.read(func(r *request) {
 		if hasEnd(r) {
 			r.then = func(r *request) { r.found = r.result.Number > 0 && (!r.hasPrevious() || hasEnd(r)) }

@@ -58,7 +58,7 @@ func readKey(reader *onekey.Reader) func(*call, [][]byte) {
 func (r *request) view(reader *onekey.Reader) onekey.View {
 	switch {
 	case reader.Form == onekey.Expiry:
-		return onekey.View{Type: r.typ(), Expires: types.Ends(r.result.Set, now()), Now: now()}
+		return onekey.View{Type: r.typ(), Expires: types.ExpiryOf(r.result.Set, now()), Now: now()}
 	case reader.Type == types.None:
 		return onekey.View{Type: r.typ()}
 	}

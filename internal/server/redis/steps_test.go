@@ -142,7 +142,7 @@ func withLargeMap() core.Result {
 		{Action: types.Put, Field: []byte("f"), Value: large}, {Action: types.Put, Field: []byte("g"), Value: large},
 	}}
 	filled, _ := fill.Apply(version.Siblings{}, testStamp())
-	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.End}}}).Apply(filled.Set, testStamp())
+	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, testStamp())
 	return core.Result{Code: core.CodeOK, Set: ending.Set}
 }
 

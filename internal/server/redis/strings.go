@@ -58,7 +58,7 @@ func (c *call) store(value []byte, o syntax.SetOptions) {
 	write := func(r *request) {
 		expires := o.End.At
 		if o.KeepTTL && r.typ() != types.None {
-			expires = types.Ends(r.result.Set, now())
+			expires = types.ExpiryOf(r.result.Set, now())
 		}
 		if o.End.IsPast(now()) {
 			r.removeAt(o.End, o.Get)

@@ -48,7 +48,7 @@ func (r *request) update(u types.Update) {
 
 // end changes when the key of the request ends. If previous is set, the next result has the key as it was just before that.
 func (r *request) end(at int64, previous bool) {
-	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: types.EndUpdate(), Options: core.Options{Expires: at, Previous: previous}})
+	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: types.ExpireUpdate(), Options: core.Options{Expires: at, Previous: previous}})
 }
 
 // hasPrevious reports whether the result of end has the key as it was. Nodes of release d80f058e do not return it, and

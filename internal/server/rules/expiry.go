@@ -21,7 +21,7 @@ func SetExpiry(q *core.Request, database uint8, l contract.Lifetime, now time.Ti
 	end, err := l.End(now)
 	q.Options.OnlyExpiry = true
 	if database == 0 {
-		q.Op, q.Update, q.Options.Expires = core.OpUpdate, types.EndUpdate(), end
+		q.Op, q.Update, q.Options.Expires = core.OpUpdate, types.ExpireUpdate(), end
 	} else {
 		write := core.GuardedWrite{Value: core.GuardedValue{Expires: end, TTL: l.TTL}}
 		q.Op, q.Guarded = core.OpGuardedWrite, &core.Guarded{Database: database, Write: write}
@@ -49,7 +49,7 @@ func ExpiryOf(op core.Op, r *core.Result, now time.Time) (e Expiry) {
 		e = Expiry{Exists: true, At: r.Guarded.Expires, Left: r.Guarded.Left}
 	default:
 		if typ, _ := types.Read(r.Set, now.UnixNano()); typ != types.None {
-			e = Expiry{Exists: true, At: types.Ends(r.Set, now.UnixNano())}
+			e = Expiry{Exists: true, At: types.ExpiryOf(r.Set, now.UnixNano())}
 		}
 	}
 	if e.At != 0 && e.Left == 0 {

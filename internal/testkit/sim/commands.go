@@ -170,7 +170,7 @@ func (d *drawing) ifExists(next func() *operation) func(*core.Result) *operation
 // ifEnds returns next if a read has found something that ends.
 func (d *drawing) ifEnds(next func() *operation) func(*core.Result) *operation {
 	return func(r *core.Result) *operation {
-		if types.Ends(r.Set, d.wall()) == 0 {
+		if types.ExpiryOf(r.Set, d.wall()) == 0 {
 			return nil
 		}
 		return next()
@@ -441,7 +441,7 @@ func (o *operation) expireAt(at time.Duration) {
 
 // end sets when the key ends.
 func (d *drawing) end(ends time.Duration, previous bool) *operation {
-	o := d.update(usermodel.Write{Expiry: cmp.Or(ends, usermodel.Never)}, types.None, types.Change{Action: types.End})
+	o := d.update(usermodel.Write{Expiry: cmp.Or(ends, usermodel.Never)}, types.None, types.Change{Action: types.Expire})
 	o.options.Previous = previous
 	return o
 }

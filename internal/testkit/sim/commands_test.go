@@ -311,7 +311,7 @@ func recordedKey(key string) version.Siblings {
 		return set
 	}
 	filled, _ := (&types.Update{Type: typ, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}}}).Apply(version.Siblings{}, s)
-	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.End}}}).Apply(filled.Set, s)
+	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, s)
 	return ending.Set
 }
 

@@ -303,14 +303,14 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	m := mint{
 		dot: v.Dot, write: wr, site: h.readSite(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
-		setsEnd: v.Kind == version.End && !v.IsLink(),
+		setsEnd: v.Kind == version.Expiry && !v.IsLink(),
 	}
 	for _, i := range wr.mints {
 		if k.mints[i].record == m.record {
 			m.index++
 		}
 	}
-	if v.Expires != 0 && v.Kind != version.End {
+	if v.Expires != 0 && v.Kind != version.Expiry {
 		m.ends = time.Duration(v.Expires) - epoch
 	}
 	var past audit.Set

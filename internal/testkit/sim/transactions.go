@@ -134,7 +134,7 @@ func stepsOf(u *types.Update, expires int64) (steps []types.Step) {
 		add(c)
 	}
 	if expires != 0 {
-		steps = append(steps, types.Step{Update: types.EndUpdate(), Expires: expires})
+		steps = append(steps, types.Step{Update: types.ExpireUpdate(), Expires: expires})
 	}
 	return steps
 }

@@ -40,7 +40,7 @@ func stepFuncOf(name string) stepFunc {
 	case "pexpireat":
 		return expireStep(syntax.UnixMilliseconds)
 	case "persist":
-		return fixedStep(types.Step{Update: types.EndUpdate(), If: types.IfTTL})
+		return fixedStep(types.Step{Update: types.ExpireUpdate(), If: types.IfTTL})
 	case "getex":
 		return getexStep
 	case "incr":
@@ -116,13 +116,13 @@ func expireStep(u syntax.Unit) stepFunc {
 	return func(args [][]byte, now int64) (types.Step, bool) {
 		only, badOption := syntax.ParseConditions(args[1:])
 		end, badTime := syntax.ParseAnyEnd(args[0], u, "", now)
-		return expiring(types.Step{Update: types.EndUpdate(), If: only}, end, now), badOption == "" && badTime == ""
+		return expiring(types.Step{Update: types.ExpireUpdate(), If: only}, end, now), badOption == "" && badTime == ""
 	}
 }
 
 func getexStep(args [][]byte, now int64) (types.Step, bool) {
 	end, line := syntax.ParseGetEx(args, now)
-	s := types.Step{Update: types.EndUpdate(), If: types.IfNoSetOrMap}
+	s := types.Step{Update: types.ExpireUpdate(), If: types.IfNoSetOrMap}
 	if end.At == 0 {
 		s.If |= types.IfTTL
 	}
