@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // lifeExpires is the time of all expiry versions that genSiblings writes.
