@@ -156,9 +156,9 @@ func TestCostOfJobs(t *testing.T) {
 	}{
 		{"login", "session", save, 1, jobCost{3, 6, 2200, 3500, 30, 9600}},
 		{"get", "session", core.Request{Op: core.OpGet}, 1, jobCost{0, 2, 10, 0, 4, 400}},
-		{"visit", "session", extend, 1, jobCost{0, 6, 150, 3700, 48, 8600}},
-		{"save", "session", save, 1, jobCost{0, 6, 2300, 3700, 58, 10300}},
-		{"logout", "session", remove, 1, jobCost{0, 6, 200, 600, 57, 6900}},
+		{"visit", "session", extend, 1, jobCost{0, 6, 150, 3700, 39, 7200}},
+		{"save", "session", save, 1, jobCost{0, 6, 2300, 3700, 31, 6400}},
+		{"logout", "session", remove, 1, jobCost{0, 6, 200, 600, 30, 2900}},
 		{"first hit of a rate limit", "rate", changeRequest(types.Value, ""), 1, jobCost{3, 6, 150, 300, 30, 2800}},
 		{"its expiry", "rate", extend, 1, jobCost{0, 6, 300, 500, 26, 4200}},
 		{"a further hit", "rate", changeRequest(types.Value, ""), 1, jobCost{0, 6, 400, 450, 35, 3900}},

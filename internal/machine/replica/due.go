@@ -46,10 +46,10 @@ type due [core.DueHidden + 1]int64
 // dueOf returns the entries of a record.
 func dueOf(storeKey []byte, rec *record) due {
 	at := rec.due
-	if at == (expiry.Due{}) {
-		at = expiry.DueOf(rec.set)
+	if at == nil {
+		at = new(expiry.DueOf(rec.set))
 	} else if invariant.Checking() {
-		invariant.Check(at == expiry.DueOf(rec.set), "the cached due times of a record are those of its set")
+		invariant.Check(*at == expiry.DueOf(rec.set), "the cached due times of a record are those of its set")
 	}
 	d := due{core.DueMark: never, core.DueEnd: at.Drop, core.DueEnded: at.Expired, core.DueDeleted: at.Deleted, core.DueClock: never, core.DueHidden: at.Hidden}
 	if core.IsHintKey(storeKey) {

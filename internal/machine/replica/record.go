@@ -25,8 +25,11 @@ type record struct {
 	// hash is the set's hash in the hash trees, or zero if it is not known. It is only
 	// kept in memory. It saves a write from hashing the set that it replaces.
 	hash merkle.Hash
-	due  expiry.Due // of the set, or zero if it is not known; kept in memory like hash
+	due  *expiry.Due // of the set, or nil; kept in memory like hash
 }
+
+// fewVersions is the most versions of a record whose due times are not worth the memory to keep them.
+const fewVersions = 32
 
 // A stored record begins with its format, the encoding of the rest, and flags. This package
 // uses only EncodingRaw. A layer of the storage may compress the rest (package compressed).

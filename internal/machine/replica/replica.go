@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -187,7 +186,7 @@ func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Sibl
 	}
 	rec.set = merged
 	if bug.On(bug.TreeSkipsApply) {
-		rec.hash, rec.due = merkle.Hash{}, expiry.Due{}
+		rec.hash, rec.due = merkle.Hash{}, nil
 		r.store.put(dataKey, rec, out)
 	} else {
 		r.put(dataKey, before, rec, out)

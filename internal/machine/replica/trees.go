@@ -166,7 +166,10 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 		invariant.Check(coversVersions(after.set), "the clock of a replica covers its versions")
 	}
 	after.hash = r.updateTree(dataKey, before, after, out)
-	after.due = expiry.DueOf(after.set)
+	after.due = nil
+	if len(after.set.Versions) > fewVersions {
+		after.due = new(expiry.DueOf(after.set))
+	}
 	r.updateDue(dataKey, &before, &after, out)
 	r.updateRows(dataKey, before, after, out)
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
