@@ -111,8 +111,9 @@ func (c *owners) send(e core.Envelope) {
 	}
 }
 
-// jobKeys is the number of keys for which a job is measured.
-const jobKeys = 200
+// jobKeys is the number of keys for which a job is measured. The table of the record cache grows at about 580 keys,
+// which would count for the job that adds the third group of keys.
+const jobKeys = 180
 
 // measure returns the cost of a request. Each drain has copies of one request, for another key.
 func (c *owners) measure(prefix string, r core.Request, copies int) jobCost {
