@@ -63,6 +63,9 @@ func jobNames() []string {
 
 // measureJobs measures the parts of -jobs, and prints the tables of each when it has ended.
 func (c *command) measureJobs() error {
+	if strings.Contains(c.parts, partLarge) {
+		return c.measureEntries()
+	}
 	parts, errParts := choose("parts", c.parts, partRates, partCosts, partRefill)
 	names, errStores := choose("stores", c.stores, release, thisTree, jobsPeer)
 	ops, errOps := choose("op", c.ops, jobNames()...)

@@ -78,7 +78,7 @@ func main() {
 	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server fails (default stores: "+conditionalStores+")")
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
 	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside release 0.5 and Redis; README.md has its stores and defaults")
-	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: all)")
+	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: these three); or large, with numbers of entries in -size")
 	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
 	flag.StringVar(&c.releaseProgram, "program-0.5", "", "with -jobs: the program of release 0.5 (default: build it from the history)")
 	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs: compare only these builds of dynamo, separated by commas, in short turns")

@@ -97,18 +97,29 @@ func (c redisCommands) Command(ctx context.Context, args ...any) (any, error) {
 		return reply, err
 	}
 	both := c.client.Pipeline()
-	written, waited := both.Do(ctx, args...), both.Do(ctx, c.wait...)
-	if _, err := both.Exec(ctx); err != nil {
-		return nil, err
+	written := both.Do(ctx, args...)
+	err := c.sendAndWait(ctx, both)
+	return written.Val(), err
+}
+
+// sendAndWait sends some writes and c.wait in one round trip.
+func (c redisCommands) sendAndWait(ctx context.Context, writes redis.Pipeliner) error {
+	if c.wait == nil {
+		_, err := writes.Exec(ctx)
+		return err
+	}
+	waited := writes.Do(ctx, c.wait...)
+	if _, err := writes.Exec(ctx); err != nil {
+		return err
 	}
 	counts, ok := waited.Val().([]any) // of WAITAOF: the primary, and the replicas
 	if !ok {
 		counts = []any{waited.Val()}
 	}
 	if slices.Contains(counts, any(int64(0))) {
-		return nil, fmt.Errorf("too few servers have acknowledged the write: %s returned %v", c.wait[0], counts)
+		return fmt.Errorf("too few servers have acknowledged the write: %s returned %v", c.wait[0], counts)
 	}
-	return written.Val(), nil
+	return nil
 }
 
 func (s *redisStore) installed() error {
