@@ -324,7 +324,7 @@ type Drain struct {
 // It is refused if guarded keys would be lost with the datacentre. The error is ErrUnsupported while a member may run an
 // older release.
 func (n *Node) LeaveDatacentre(ctx context.Context, datacentre string, options ...ChangeOption) (*ChangeResult, error) {
-	c := changeOf(core.DrainSite)
+	c := changeOf(core.DrainDatacentre)
 	c.Datacentre = datacentre
 	if datacentre == "" {
 		c.setErr(errors.New("no datacentre is named"))

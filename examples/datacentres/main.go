@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/examples/internal/twosites"
+	"github.com/dynamo-kv/dynamo/examples/internal/twodatacentres"
 )
 
 const key = "likes"
@@ -22,11 +22,11 @@ func main() {
 func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	return twosites.Run(ctx, func(c *twosites.Cluster) error { return count(ctx, c) })
+	return twodatacentres.Run(ctx, func(c *twodatacentres.Cluster) error { return count(ctx, c) })
 }
 
 // count adds to one counter in both datacentres, before and during a cut.
-func count(ctx context.Context, c *twosites.Cluster) error {
+func count(ctx context.Context, c *twodatacentres.Cluster) error {
 	eu, us := c.EU, c.US
 	if err := add(ctx, eu, 10); err != nil {
 		return err

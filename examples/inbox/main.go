@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/examples/internal/twosites"
+	"github.com/dynamo-kv/dynamo/examples/internal/twodatacentres"
 )
 
 //go:embed page.html page.css page.js
@@ -32,7 +32,7 @@ func main() {
 
 // run serves the page until ctx ends.
 func run(ctx context.Context, addr string, ready func(url string)) error {
-	return twosites.Run(ctx, func(c *twosites.Cluster) error {
+	return twodatacentres.Run(ctx, func(c *twodatacentres.Cluster) error {
 		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func run(ctx context.Context, addr string, ready func(url string)) error {
 }
 
 // newPage returns the handler of the page.
-func newPage(c *twosites.Cluster, inboxes map[string]*inbox) http.Handler {
+func newPage(c *twodatacentres.Cluster, inboxes map[string]*inbox) http.Handler {
 	page, mux := template.Must(template.ParseFS(files, "page.html")), http.NewServeMux()
 	var cut atomic.Bool
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
@@ -67,14 +67,14 @@ func newPage(c *twosites.Cluster, inboxes map[string]*inbox) http.Handler {
 		}
 		w.WriteHeader(http.StatusNoContent)
 	})
-	for site, b := range inboxes {
-		mux.Handle("GET /"+site, b.events())
-		mux.HandleFunc("POST /"+site, func(w http.ResponseWriter, r *http.Request) {
+	for datacentre, b := range inboxes {
+		mux.Handle("GET /"+datacentre, b.events())
+		mux.HandleFunc("POST /"+datacentre, func(w http.ResponseWriter, r *http.Request) {
 			var err error
 			if row := r.FormValue("delete"); row != "" {
 				err = b.remove(r.Context(), row)
 			} else {
-				err = b.send(r.Context(), site+": "+r.FormValue("text"))
+				err = b.send(r.Context(), datacentre+": "+r.FormValue("text"))
 			}
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -28,11 +28,11 @@ function update(list, { row, values, deleted }) {
 
 function itemOf(row, base64) {
   const message = new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
-  const [, site, text] = message.match(/^(\w+): (.*)$/s);
+  const [, datacentre, text] = message.match(/^(\w+): (.*)$/s);
   const item = document.querySelector("template").content.firstChild.cloneNode(true);
   const [from, body, time, remove] = item.children;
   item.dataset.row = row;
-  from.textContent = from.dataset.site = site;
+  from.textContent = from.dataset.datacentre = datacentre;
   body.textContent = text;
   time.dateTime = row.split("/")[0];
   time.textContent = new Date(time.dateTime).toLocaleTimeString();

@@ -23,7 +23,7 @@ func TestBothSidesOfACut(t *testing.T) {
 	eu, us := startDatacentres(t, network)
 	play := func(phase string, side procs.Cluster) error {
 		t.Logf("%s: phase %s at %s", time.Now().Format(time.TimeOnly), phase, side[0].ID)
-		for _, words := range [][]string{{"python3", "clients/two_sites.py", folder}, {"node", "clients/two_sites.js"}} {
+		for _, words := range [][]string{{"python3", "clients/two_datacentres.py", folder}, {"node", "clients/two_datacentres.js"}} {
 			command := exec.CommandContext(t.Context(), words[0], slices.Concat(words[1:], []string{phase}, side.Addrs())...)
 			command.Env = append(command.Environ(), env...)
 			if output, err := command.CombinedOutput(); err != nil {

@@ -20,7 +20,7 @@
 // A node that serves a copy keeps its own rate too: each answer says how long the peer must pause. The
 // answers to repairs, delivered hints and moved keys name the rate of a slot instead. Other work that makes
 // peers write gets no such answers, so its rate does not grow: removals of tombstones, guarded keys, and
-// hints for fallbacks and other sites.
+// hints for fallbacks and other datacentres.
 //
 // While the p99 is above the target and new requests are slow too, the number of slots is halved again
 // and again, down to MinSlots, and the highest rate with it. After a second in which requests were well below

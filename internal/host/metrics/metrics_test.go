@@ -440,11 +440,11 @@ func TestScrapeErrors(t *testing.T) {
 
 // In a divided cluster hints can be for a whole datacentre.
 func TestDatacentres(t *testing.T) {
-	site := core.NewSite("us", core.LayoutState{})
-	site.Decisions.Home = "us"
+	dc := core.NewDatacentre("us", core.LayoutState{})
+	dc.Decisions.Home = "us"
 	wantLines(t, &metrics.Reading{Status: core.ClusterStatus{
-		Self: "n1", Decisions: decision.State{Home: "eu"}, Sites: []core.Site{site},
-		Hints: core.HintReport{Pending: []core.HintsPending{{Target: core.SiteOwner("us"), Keys: 4}}},
+		Self: "n1", Decisions: decision.State{Home: "eu"}, OtherDatacentres: []core.Datacentre{dc},
+		Hints: core.HintReport{Pending: []core.HintsPending{{Target: core.DatacentreOwner("us"), Keys: 4}}},
 	}},
 		`dynamo_datacentre_info{datacentre="eu"} 1`,
 		`dynamo_hints_pending{target="datacentre us"} 4`,

@@ -136,7 +136,7 @@ func (a *AntiEntropy) Count(to *core.Counters) {
 // SetView installs a new view. The current exchange ends if the stamp has changed or its peer
 // is no longer available.
 func (a *AntiEntropy) SetView(now core.Now, v *core.View, out *core.Out) {
-	same := v.Stamp() == a.view.Stamp() && v.HasSameSites(a.view)
+	same := v.Stamp() == a.view.Stamp() && v.HasSameDatacentres(a.view)
 	a.view = v
 	a.sender.SetView(v)
 	if !same {
@@ -175,7 +175,7 @@ func (a *AntiEntropy) compareAfterLoss() {
 }
 
 // Compared returns the View.Disks since which this shard has compared all its partitions with the other owners in its
-// site, or 0.
+// datacentre, or 0.
 func (a *AntiEntropy) Compared() uint64 {
 	for _, d := range a.dirty {
 		if d.afterLoss && slices.ContainsFunc(d.owners, func(n id.Node) bool { return !a.view.IsForeign(n) }) {

@@ -102,8 +102,8 @@ func TestOnlyDifferencesAreExchanged(t *testing.T) {
 	}
 }
 
-// A node can learn the layout of another site before it learns of the members there.
-func TestAllPartitionsAreComparedWithAnotherSite(t *testing.T) {
+// A node can learn the layout of another datacentre before it learns of the members there.
+func TestAllPartitionsAreComparedWithAnotherDatacentre(t *testing.T) {
 	const partitions = 16
 	layouts := func(n id.Node) core.LayoutState {
 		l, err := ring.Form(partitions, 1, []ring.Member{{ID: n, Weight: 1}})
@@ -113,10 +113,10 @@ func TestAllPartitionsAreComparedWithAnotherSite(t *testing.T) {
 		return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
 	}
 	a := New(Config{Self: "a", Shards: 1, Interval: interval}, nil, new(admission.SlotPool))
-	a.view = &core.View{Self: "a", Site: "east", Layouts: layouts("a"), Sites: []core.Site{{Name: "west", Layouts: layouts("b")}}}
+	a.view = &core.View{Self: "a", HomeID: "east", Layouts: layouts("a"), OtherDatacentres: []core.Datacentre{{ID: "west", Layouts: layouts("b")}}}
 	a.planPeers(core.Now{})
 	if got := a.peerOf("b").partitions; len(got) != partitions {
-		t.Errorf("the node compares the partitions %v with the other site, want all %d", got, partitions)
+		t.Errorf("the node compares the partitions %v with the other datacentre, want all %d", got, partitions)
 	}
 }
 

@@ -52,7 +52,7 @@ func (a *AntiEntropy) planPeers(now core.Now) {
 		partition := ring.Partition(p)
 		for _, n := range a.otherOwners(partition) {
 			q := a.peerOf(n)
-			if !l.Owns(n, partition) || a.initiates(n, partition) { // with other sites, this node always starts
+			if !l.Owns(n, partition) || a.initiates(n, partition) { // with other datacentres, this node always starts
 				q.partitions = append(q.partitions, partition)
 			}
 		}
@@ -79,13 +79,13 @@ func (a *AntiEntropy) otherOwners(p ring.Partition) []id.Node {
 	return append(others, a.foreignOwners(p)...)
 }
 
-// foreignOwners returns the owners in other sites with which this node compares a partition: one in each, because the
+// foreignOwners returns the owners in other datacentres with which this node compares a partition: one in each, because the
 // others there compare with that one.
 func (a *AntiEntropy) foreignOwners(p ring.Partition) (others []id.Node) {
-	for i := range a.view.Sites {
-		s := &a.view.Sites[i]
-		if s.Name < a.view.Site || a.view.Fills(s) || s.Layouts.Phase != core.PhaseDone {
-			continue // the site with the first name begins
+	for i := range a.view.OtherDatacentres {
+		s := &a.view.OtherDatacentres[i]
+		if s.ID < a.view.HomeID || a.view.Fills(s) || s.Layouts.Phase != core.PhaseDone {
+			continue // the datacentre with the lowest ID begins
 		}
 		owners := s.Layouts.Reading().Owners(p)
 		others = append(others, owners[slices.Index(a.view.ReadLayout().Owners(p), a.config.Self)%len(owners)])
@@ -93,7 +93,7 @@ func (a *AntiEntropy) foreignOwners(p ring.Partition) (others []id.Node) {
 	return others
 }
 
-// initiates reports whether this node starts the exchanges about p with n, an owner in its site. A hash of p decides,
+// initiates reports whether this node starts the exchanges about p with n, an owner in its datacentre. A hash of p decides,
 // because the partitions of one shard are often all even or all odd.
 func (a *AntiEntropy) initiates(n id.Node, p ring.Partition) bool {
 	const golden = 0x9e3779b1 // 2^32 over the golden ratio: neighbours differ in the top bit

@@ -23,7 +23,7 @@ type required struct {
 }
 
 // Require adds a comparison to a job. It is complete when the peer has all that this node has now. If the peer is in this
-// site, this node must also have all that the peer has now. The partitions of a job must ascend, and be added in one step.
+// datacentre, this node must also have all that the peer has now. The partitions of a job must ascend, and be added in one step.
 func (a *AntiEntropy) Require(job uint64, p ring.Partition, with id.Node) {
 	for _, r := range a.required {
 		if r.job == job && r.node == with {
@@ -68,7 +68,7 @@ func (a *AntiEntropy) notSent() {
 	}
 }
 
-// notFetched notes that this node does not get such a key. A site can give its writes to another one although it is full.
+// notFetched notes that this node does not get such a key. A datacentre can give its writes to another one although it is full.
 func (a *AntiEntropy) notFetched() {
 	if !a.view.IsForeign(a.exchange.peer.node) {
 		a.notSent()

@@ -17,11 +17,11 @@ const (
 	firstPoll = 250 * time.Millisecond
 	lastPoll  = 4 * time.Second
 
-	// minPause is the least time between two barriers, because each one involves all shards of two sites.
+	// minPause is the least time between two barriers, because each one involves all shards of two datacentres.
 	minPause = time.Second
 )
 
-// lead runs the barriers to one site, one after the other.
+// lead runs the barriers to one datacentre, one after the other.
 type lead struct {
 	target string
 	due    time.Duration    // Mono, of the next requests or the next barrier; core.Never: it waits for another view
@@ -42,10 +42,12 @@ type shard struct {
 	waitsFor id.Node
 }
 
-// isLeader reports whether this shard leads the barriers of its site.
+// isLeader reports whether this shard leads the barriers of its datacentre.
 func (m *Machine) isLeader() bool {
-	precedes := func(p member) bool { return p.site == m.view.Site && p.node < m.config.Self && !m.isDead(p.node) }
-	return m.measures(m.view.Site) && !slices.ContainsFunc(m.members, precedes)
+	precedes := func(p member) bool {
+		return p.datacentreID == m.view.HomeID && p.node < m.config.Self && !m.isDead(p.node)
+	}
+	return m.measures(m.view.HomeID) && !slices.ContainsFunc(m.members, precedes)
 }
 
 func (m *Machine) isDead(n id.Node) bool {
@@ -53,7 +55,7 @@ func (m *Machine) isDead(n id.Node) bool {
 	return p.Status == core.Dead
 }
 
-// reviewLeads gives a leader one lead for each other site. A barrier that cannot end begins again.
+// reviewLeads gives a leader one lead for each other datacentre. A barrier that cannot end begins again.
 func (m *Machine) reviewLeads(now core.Now, scopesChanged bool) {
 	if !m.isLeader() {
 		m.leads = nil
@@ -63,10 +65,10 @@ func (m *Machine) reviewLeads(now core.Now, scopesChanged bool) {
 		stuck := l.step != core.NoBarrier && slices.ContainsFunc(l.scope.members, m.isDead)
 		returned := l.step == core.NoBarrier && slices.ContainsFunc(l.scope.skipped, func(n id.Node) bool { return !m.isDead(n) })
 		outdated := scopesChanged && !m.isCurrent(&l.scope)
-		return stuck || returned || outdated || l.due == core.Never || m.view.FindSite(l.target) == nil
+		return stuck || returned || outdated || l.due == core.Never || m.view.FindDatacentre(l.target) == nil
 	})
-	for i := range m.view.Sites {
-		target := m.view.Sites[i].Name
+	for i := range m.view.OtherDatacentres {
+		target := m.view.OtherDatacentres[i].ID
 		if !slices.ContainsFunc(m.leads, func(l *lead) bool { return l.target == target }) {
 			m.leads = append(m.leads, &lead{target: target, due: now.Mono + minPause})
 		}
@@ -98,12 +100,12 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 // begin begins a barrier, if it can pass in the present view.
 func (m *Machine) begin(now core.Now, l *lead, out *core.Out) {
 	var dead []id.Node
-	for _, n := range m.scope(m.view.Site, l.target, nil).members {
+	for _, n := range m.scope(m.view.HomeID, l.target, nil).members {
 		if m.isDead(n) {
 			dead = append(dead, n)
 		}
 	}
-	l.scope = m.scope(m.view.Site, l.target, dead)
+	l.scope = m.scope(m.view.HomeID, l.target, dead)
 	needsAll := m.view.Drain != 0 && !bug.On(bug.DrainSkipsDead)
 	if lacksMember := needsAll && len(dead) > 0; lacksMember || !l.scope.canPass() {
 		l.due = core.Never

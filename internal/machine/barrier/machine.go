@@ -50,7 +50,7 @@ type Machine struct {
 	view     *core.View
 	members  []member // with this node, sorted; empty in a cluster that is not divided
 
-	leads []*lead // one for each other site, if this shard is a leader
+	leads []*lead // one for each other datacentre, if this shard is a leader
 	parts []*part // the latest one for each leader and target
 
 	links   []link      // only in the first shard
@@ -60,12 +60,12 @@ type Machine struct {
 
 // member is the process of a member.
 type member struct {
-	node  id.Node
-	site  string
-	start uint64
+	node         id.Node
+	datacentreID string
+	start        uint64
 }
 
-// link has the results of the barriers from one site to another one.
+// link has the results of the barriers from one datacentre to another one.
 type link struct {
 	core.Link
 	drainedIn scope // of the barrier that has set Drained
@@ -84,8 +84,8 @@ func (m *Machine) SetView(now core.Now, v *core.View) {
 	m.sender.SetView(v)
 	m.members = m.listMembers()
 	sameDrains := v.Drain == before.Drain &&
-		slices.EqualFunc(v.Sites, before.Sites, func(a, b core.Site) bool { return a.Decisions.Drain == b.Decisions.Drain })
-	sameLayouts := v.Stamp() == before.Stamp() && v.HasSameSites(before)
+		slices.EqualFunc(v.OtherDatacentres, before.OtherDatacentres, func(a, b core.Datacentre) bool { return a.Decisions.Drain == b.Decisions.Drain })
+	sameLayouts := v.Stamp() == before.Stamp() && v.HasSameDatacentres(before)
 	scopesChanged := !sameDrains || !sameLayouts || !slices.Equal(members, m.members)
 	if scopesChanged {
 		m.reviewParts()
@@ -96,12 +96,12 @@ func (m *Machine) SetView(now core.Now, v *core.View) {
 
 func (m *Machine) listMembers() []member {
 	v := m.view
-	if len(v.Sites) == 0 || v.Agreed < core.FormatRounds {
+	if len(v.OtherDatacentres) == 0 || v.Agreed < core.FormatRounds {
 		return nil
 	}
-	all := append(make([]member, 0, len(v.Peers)+1), member{v.Self, v.Site, m.config.Start})
+	all := append(make([]member, 0, len(v.Peers)+1), member{v.Self, v.HomeID, m.config.Start})
 	for i := range v.Peers {
-		all = append(all, member{v.Peers[i].ID, v.Peers[i].Site, v.Peers[i].Start})
+		all = append(all, member{v.Peers[i].ID, v.Peers[i].HomeID, v.Peers[i].Start})
 	}
 	slices.SortFunc(all, func(a, b member) int { return cmp.Compare(a.node, b.node) })
 	return all
@@ -115,12 +115,12 @@ func (m *Machine) findMember(n id.Node) (member, bool) {
 	return m.members[i], true
 }
 
-// measures reports whether this shard keeps the results of a site's barriers.
+// measures reports whether this shard keeps the results of a datacentre's barriers.
 func (m *Machine) measures(source string) bool {
-	return m.config.Shard == 0 && len(m.members) > 0 && (m.config.Interval > 0 || m.site(source).drain != 0)
+	return m.config.Shard == 0 && len(m.members) > 0 && (m.config.Interval > 0 || m.datacentre(source).drain != 0)
 }
 
-// reviewLinks lists the links of the present sites, and keeps what is still true of them.
+// reviewLinks lists the links of the present datacentres, and keeps what is still true of them.
 func (m *Machine) reviewLinks() {
 	var links []link
 	add := func(source, target string) {
@@ -134,9 +134,9 @@ func (m *Machine) reviewLinks() {
 		l.Progress = core.BarrierProgress{}
 		links = append(links, l)
 	}
-	for i := range m.view.Sites {
-		add(m.view.Site, m.view.Sites[i].Name)
-		add(m.view.Sites[i].Name, m.view.Site)
+	for i := range m.view.OtherDatacentres {
+		add(m.view.HomeID, m.view.OtherDatacentres[i].ID)
+		add(m.view.OtherDatacentres[i].ID, m.view.HomeID)
 	}
 	m.changed = m.changed || len(links)+len(m.links) > 0
 	m.links = links
@@ -153,7 +153,7 @@ func (m *Machine) findLink(source, target string) *link {
 
 // record notes the progress of a barrier, and its result if it has passed.
 func (m *Machine) record(p *part, progress core.BarrierProgress) {
-	l := m.findLink(p.source.name, p.target.name)
+	l := m.findLink(p.source.id, p.target.id)
 	if l == nil {
 		return
 	}

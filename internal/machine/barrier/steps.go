@@ -45,17 +45,17 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 // if this node and the leader have different views.
 func (m *Machine) partFor(now core.Now, e *core.Envelope, q *core.Barrier) *part {
 	leader, known := m.findMember(e.From)
-	if !known || leader.start != e.Start || leader.site == q.Target {
+	if !known || leader.start != e.Start || leader.datacentreID == q.Target {
 		return nil
 	}
-	i := slices.IndexFunc(m.parts, func(p *part) bool { return p.leader == leader && p.target.name == q.Target })
+	i := slices.IndexFunc(m.parts, func(p *part) bool { return p.leader == leader && p.target.id == q.Target })
 	switch {
 	case i >= 0 && m.parts[i].serial == q.Serial:
 		return m.parts[i]
 	case i >= 0 && m.parts[i].serial > q.Serial:
 		return nil
 	}
-	s := m.scope(leader.site, q.Target, q.Skipped)
+	s := m.scope(leader.datacentreID, q.Target, q.Skipped)
 	if s.digest != q.Members || !s.has(m.config.Self) || !s.canPass() {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (m *Machine) advance(p *part, q *core.Barrier) *core.BarrierReply {
 }
 
 func (m *Machine) beginStep(p *part) {
-	inSource := p.source.name == m.view.Site
+	inSource := p.source.id == m.view.HomeID
 	// A node that leaves passes its hints to other nodes, so it must finish before they look at their own.
 	deliversEarly := p.step == core.StepBegin && !p.source.layout.Has(m.config.Self)
 	delivers := p.step == core.StepHints || deliversEarly
@@ -131,7 +131,7 @@ func (m *Machine) remaining(p *part) (left int, waitsFor id.Node) {
 	if p.step > core.StepHints {
 		return m.comparer.Remaining(p.job)
 	}
-	drains := p.source.name == m.view.Site && p.source.drain != 0
+	drains := p.source.id == m.view.HomeID && p.source.drain != 0
 	if p.step == core.StepBegin && drains && m.local.HasClients() && !bug.On(bug.DrainSkipsRequests) {
 		return 1, m.config.Self
 	}
@@ -154,17 +154,17 @@ func (m *Machine) deliveryNeeds(p *part, partition ring.Partition) id.Node {
 	if !ok || hinted != partition {
 		return ""
 	}
-	// Hints for whole sites repeat what local owners get, and never end under load. But after a lost disk they can be the
+	// Hints for whole datacentres repeat what local owners get, and never end under load. But after a lost disk they can be the
 	// last copy, so a drain waits for them.
 	awaitsTarget := p.source.drain != 0 || bug.On(bug.BarrierTrustsMarkers)
 	for _, h := range pending {
-		forSite := slices.ContainsFunc(m.view.Sites, func(s core.Site) bool { return s.Owner == h.Target })
+		forDatacentre := slices.ContainsFunc(m.view.OtherDatacentres, func(s core.Datacentre) bool { return s.Owner == h.Target })
 		switch {
 		case p.has(h.Target):
 			return h.Target
-		case forSite && awaitsTarget && h.Target == core.SiteOwner(p.target.name):
+		case forDatacentre && awaitsTarget && h.Target == core.DatacentreOwner(p.target.id):
 			return p.owners(p.target, partition)[0]
-		case !forSite && !slices.Contains(p.skipped, h.Target): // for a former owner
+		case !forDatacentre && !slices.Contains(p.skipped, h.Target): // for a former owner
 			return m.config.Self
 		}
 	}
@@ -183,14 +183,14 @@ func (m *Machine) Damaged() {
 	}
 }
 
-// reviewParts cancels the parts whose scope has changed, and forgets those of processes and sites that are gone.
+// reviewParts cancels the parts whose scope has changed, and forgets those of processes and datacentres that are gone.
 func (m *Machine) reviewParts() {
 	m.parts = slices.DeleteFunc(m.parts, func(p *part) bool {
 		if m.isCurrent(&p.scope) {
 			return false
 		}
 		m.cancel(p)
-		targetExists := p.target.name == m.view.Site || m.view.FindSite(p.target.name) != nil
+		targetExists := p.target.id == m.view.HomeID || m.view.FindDatacentre(p.target.id) != nil
 		return !targetExists || !slices.Contains(m.members, p.leader)
 	})
 }

@@ -21,7 +21,7 @@ func (idleShard) Require(uint64, ring.Partition, id.Node) {}
 func (idleShard) Remaining(uint64) (int, id.Node)         { return 0, "" }
 func (idleShard) Cancel(uint64)                           {}
 
-// follower is the only node of the site eu. The test plays the leader, which is the only node of the site us.
+// follower is the only node of the datacentre eu. The test plays the leader, which is the only node of the datacentre us.
 type follower struct {
 	*Machine
 	t   *testing.T
@@ -40,8 +40,8 @@ func newFollower(t *testing.T, leaderStart uint64) *follower {
 	}
 	f := &follower{Machine: New(Config{Self: "e", Start: 1, Shards: 1, Interval: time.Minute}, idleShard{}, idleShard{}), t: t}
 	f.SetView(f.now, &core.View{
-		Self: "e", Site: "eu", Agreed: core.FormatNewest, Layouts: stable("e"), Sites: []core.Site{core.NewSite("us", stable("u"))},
-		Peers: []core.Peer{{ID: "u", Site: "us", Start: leaderStart, Status: core.Alive}},
+		Self: "e", HomeID: "eu", Agreed: core.FormatNewest, Layouts: stable("e"), OtherDatacentres: []core.Datacentre{core.NewDatacentre("us", stable("u"))},
+		Peers: []core.Peer{{ID: "u", HomeID: "us", Start: leaderStart, Status: core.Alive}},
 	})
 	return f
 }

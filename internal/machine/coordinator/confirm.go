@@ -31,8 +31,8 @@ func (r *request) isConfirmed(set version.Siblings, answerOf func(owner id.Node)
 		}
 		return missing > 0
 	}
-	lacksInOtherSite := r.each && slices.ContainsFunc(r.layouts(), lacksQuorum)
-	return !lacksInOtherSite && !slices.ContainsFunc(r.c.view.Layouts.Live, lacksQuorum)
+	lacksInOtherDatacentre := r.each && slices.ContainsFunc(r.layouts(), lacksQuorum)
+	return !lacksInOtherDatacentre && !slices.ContainsFunc(r.c.view.Layouts.Live, lacksQuorum)
 }
 
 // writeQuorum returns the W of the request in a layout.

@@ -123,8 +123,8 @@
 //
 // # Other datacentres
 //
-// The owner in another site that gets a write sends it to the other owners there, stores a marker
-// for each that misses it, and acknowledges when all this is durable. With a quorum in each site, a
+// The owner in another datacentre that gets a write sends it to the other owners there, stores a marker
+// for each that misses it, and acknowledges when all this is durable. With a quorum in each datacentre, a
 // vote by a layout that the coordinator does not know yet counts when it has that layout and has
 // asked again.
 //

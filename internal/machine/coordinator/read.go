@@ -29,9 +29,9 @@ type reading struct {
 	// hedgeAt is the Mono at which one more owner is asked, or core.Never.
 	hedgeAt time.Duration
 	// giveUpAt is the Mono at which a write goes on without the quorum of its read. It is core.Never if the quorum is needed.
-	giveUpAt   time.Duration
-	unfinished unfinished
-	otherSite  otherSite
+	giveUpAt        time.Duration
+	unfinished      unfinished
+	otherDatacentre otherDatacentre
 	// digest is that of this node's set, if the read has joined a group.
 	digest uint64
 }
@@ -115,8 +115,8 @@ func (t *reading) readOwnHints(now core.Now, out *core.Out) { t.r.readOwn(now, t
 func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	r := t.r
 	verdict, votes := r.quorum().Decide(r.layouts())
-	if t.otherSite.asked != "" {
-		verdict, votes = quorum.Won, t.otherSite.votes
+	if t.otherDatacentre.asked != "" {
+		verdict, votes = quorum.Won, t.otherDatacentre.votes
 	}
 	if t.unfinished.puts > 0 { // the votes stay valid while their nodes are asked again
 		verdict, votes = quorum.Won, t.unfinished.votes
@@ -129,7 +129,7 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	case verdict == quorum.Lost:
 		r.c.countQuorum(core.QuorumRead, quorum.Lost, votes)
 		return finishWith(votes.Result(core.CodeQuorum, core.NotWritten))
-	case t.mayAskOtherSite() && t.otherSite.awaits(now, r, votes, out):
+	case t.mayAskOtherDatacentre() && t.otherDatacentre.awaits(now, r, votes, out):
 		return then(wait)
 	case r.lacksSeen():
 		return t.findSeen(now, votes, out)
@@ -139,8 +139,10 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	return r.conclude(now, votes, out)
 }
 
-// mayAskOtherSite reports whether the read may wait for another datacentre: it is not optional, and waits for nothing else.
-func (t *reading) mayAskOtherSite() bool { return t.giveUpAt == core.Never && t.unfinished.puts == 0 }
+// mayAskOtherDatacentre reports whether the read may wait for another datacentre: it is not optional, and waits for nothing else.
+func (t *reading) mayAskOtherDatacentre() bool {
+	return t.giveUpAt == core.Never && t.unfinished.puts == 0
+}
 
 // askFurther asks further nodes while votes are missing. A read that can have a reduced quorum does not wait for nodes
 // that cannot be reached.
@@ -212,7 +214,7 @@ func (r *request) nextHedge(now core.Now) time.Duration {
 }
 
 func (t *reading) due() time.Duration {
-	return min(t.hedgeAt, t.giveUpAt, t.unfinished.due(), t.otherSite.due())
+	return min(t.hedgeAt, t.giveUpAt, t.unfinished.due(), t.otherDatacentre.due())
 }
 
 // tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.

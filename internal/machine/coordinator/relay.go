@@ -9,47 +9,47 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// A write goes to each other site once. One owner there gets it, and passes it on to the other owners of its site.
+// A write goes to each other datacentre once. One owner there gets it, and passes it on to the other owners of its datacentre.
 // The client does not wait for this.
 
-// relayTime is how long an owner in another site may take to spread a write: as long as its own owners have to
+// relayTime is how long an owner in another datacentre may take to spread a write: as long as its own owners have to
 // answer, and the way there and back.
 const relayTime = 2
 
-// relaying sends a write to another site, beside the request that has written it.
+// relaying sends a write to another datacentre, beside the request that has written it.
 type relaying struct {
 	defaults
 	r *request
 	// put stands in for the request of a client.
 	put core.Request
-	// site is the name under which hints for the other site are stored.
-	site id.Node
+	// datacentre is the name under which hints for the other datacentre are stored.
+	datacentre id.Node
 	replication
 	// inHints is set if the write is in this node's hints, and not in its replica.
 	inHints bool
 }
 
-// relay sends the set that a request has written to all other sites.
+// relay sends the set that a request has written to all other datacentres.
 func (c *Coordinator) relay(now core.Now, from *request, written *replication, out *core.Out) {
 	if from.each {
 		return // the owners there are asked as those here
 	}
-	for i := range c.view.Sites {
-		if s := &c.view.Sites[i]; !c.view.Fills(s) {
+	for i := range c.view.OtherDatacentres {
+		if s := &c.view.OtherDatacentres[i]; !c.view.Fills(s) {
 			c.relayTo(now, from, written, s, out)
 		}
 	}
 }
 
-// relayTo sends a set to one site. If that is not possible now, the site gets a marker instead.
-func (c *Coordinator) relayTo(now core.Now, from *request, written *replication, s *core.Site, out *core.Out) {
+// relayTo sends a set to one datacentre. If that is not possible now, the datacentre gets a marker instead.
+func (c *Coordinator) relayTo(now core.Now, from *request, written *replication, s *core.Datacentre, out *core.Out) {
 	owners := c.reachableIn(s, from.partition)
 	var r *request
 	if len(owners) > 0 && c.background <= maxBackground {
 		r = c.newRequest()
 	}
 	if r == nil {
-		if !from.standsIn { // its hints are for the site already
+		if !from.standsIn { // its hints are for the datacentre already
 			c.local.Mark(now, from.Key, []id.Node{s.Owner}, out)
 		}
 		return
@@ -57,12 +57,12 @@ func (c *Coordinator) relayTo(now core.Now, from *request, written *replication,
 	r.calls.peers = append(r.calls.peers, owners...)
 	limit := min(time.Duration(len(owners)*relayTime)*r.calls.longestTimeout(), id.MaxMessageAge)
 	put := core.Request{Op: core.OpPut, Key: from.Key, Deadline: now.Mono + limit}
-	r.runInBackground(now, &relaying{r: r, put: put, site: s.Owner, replication: *written, inHints: from.standsIn}, from.partition, out)
+	r.runInBackground(now, &relaying{r: r, put: put, datacentre: s.Owner, replication: *written, inHints: from.standsIn}, from.partition, out)
 }
 
-// reachableIn returns the owners of a partition in another site that can be reached, the fastest first. They are those
-// of the newest layout, because the older one of a new site has the owners of this one.
-func (c *Coordinator) reachableIn(s *core.Site, partition ring.Partition) (owners []peer) {
+// reachableIn returns the owners of a partition in another datacentre that can be reached, the fastest first. They are those
+// of the newest layout, because the older one of a new datacentre has the owners of this one.
+func (c *Coordinator) reachableIn(s *core.Datacentre, partition ring.Partition) (owners []peer) {
 	for _, n := range s.Layouts.Newest().Owners(partition) {
 		if c.status(n) == core.Alive {
 			owners = append(owners, newOwner(n))
@@ -95,8 +95,8 @@ func (t *relaying) settle(now core.Now, out *core.Out) outcome {
 	r := t.r
 	switch p, next := r.calls.inState(quorum.Done, quorum.Asked), r.calls.inState(quorum.Idle); {
 	case p != nil && p.State == quorum.Done:
-		if r.c.local.HintsFor(r.Key, t.site) {
-			r.c.local.RemoveHint(r.Key, t.site, t.set, out)
+		if r.c.local.HintsFor(r.Key, t.datacentre) {
+			r.c.local.RemoveHint(r.Key, t.datacentre, t.set, out)
 		}
 		return then(finish)
 	case p != nil:
@@ -111,7 +111,7 @@ func (t *relaying) settle(now core.Now, out *core.Out) outcome {
 // expire leaves the rest to the delivery of hints.
 func (t *relaying) expire(now core.Now, out *core.Out) outcome {
 	if !t.inHints {
-		t.r.c.local.Mark(now, t.put.Key, []id.Node{t.site}, out)
+		t.r.c.local.Mark(now, t.put.Key, []id.Node{t.datacentre}, out)
 	}
 	return then(finish)
 }

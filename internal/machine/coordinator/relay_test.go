@@ -13,9 +13,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// newSiteBench returns the node a of a cluster with two datacentres: this one has a, b and c, and us has x, y and z. The
+// newDatacentreBench returns the node a of a cluster with two datacentres: this one has a, b and c, and us has x, y and z. The
 // layout of us is new, so that us still copies its data.
-func newSiteBench(t *testing.T) *bench {
+func newDatacentreBench(t *testing.T) *bench {
 	b := newBench(t, "a", 3)
 	own := layout(t, 3)
 	next, err := own.Plan(own.Name().Number+1, []ring.Member{{ID: "x", Weight: 1}, {ID: "y", Weight: 1}, {ID: "z", Weight: 1}}, 3)
@@ -24,12 +24,12 @@ func newSiteBench(t *testing.T) *bench {
 	}
 	v := &core.View{
 		Self: "a", Cluster: 1, Agreed: coretest.Format(), Layouts: core.LayoutState{Live: []*ring.Layout{own}, Phase: core.PhaseDone},
-		Sites: []core.Site{core.NewSite("us", core.LayoutState{Live: []*ring.Layout{own, next}, Phase: core.PhaseCopy})},
+		OtherDatacentres: []core.Datacentre{core.NewDatacentre("us", core.LayoutState{Live: []*ring.Layout{own, next}, Phase: core.PhaseCopy})},
 	}
 	for _, n := range []id.Node{"b", "c", "x", "y", "z"} {
 		p := core.Peer{ID: n, Addr: string(n), Start: 1, Status: core.Alive}
 		if n >= "x" {
-			p.Site = "us"
+			p.HomeID = "us"
 		}
 		v.Peers = append(v.Peers, p)
 	}
@@ -38,7 +38,7 @@ func newSiteBench(t *testing.T) *bench {
 	return b
 }
 
-// relays removes the messages to the other site from those that were sent.
+// relays removes the messages to the other datacentre from those that were sent.
 func (b *bench) relays() (all []core.Envelope) {
 	b.sent = slices.DeleteFunc(b.sent, func(e core.Envelope) bool {
 		_, ok := e.Msg.(*core.Relay)
@@ -50,9 +50,9 @@ func (b *bench) relays() (all []core.Envelope) {
 	return all
 }
 
-// Each write crosses the link once. It goes to a node of the other site, also while that one still copies its data from here.
-func TestWriteGoesToTheOtherSiteOnce(t *testing.T) {
-	b := newSiteBench(t)
+// Each write crosses the link once. It goes to a node of the other datacentre, also while that one still copies its data from here.
+func TestWriteGoesToTheOtherDatacentreOnce(t *testing.T) {
+	b := newDatacentreBench(t)
 	r := b.put(true)
 	b.submit(r)
 	sent := b.relays()
@@ -66,28 +66,28 @@ func TestWriteGoesToTheOtherSiteOnce(t *testing.T) {
 	}
 	b.answer(again[0], &core.Relayed{})
 	b.commit()
-	if kept := b.hintOwners(r.Key.Name()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") }) {
-		t.Errorf("the other site has the write, and there is still a marker for it: %v", kept)
+	if kept := b.hintOwners(r.Key.Name()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.DatacentreOwner("us") }) {
+		t.Errorf("the other datacentre has the write, and there is still a marker for it: %v", kept)
 	}
 }
 
-// If no node of the other site has the write, there is a marker for the site.
-func TestUnreachableSiteGetsMarker(t *testing.T) {
-	b := newSiteBench(t)
+// If no node of the other datacentre has the write, there is a marker for the datacentre.
+func TestUnreachableDatacentreGetsMarker(t *testing.T) {
+	b := newDatacentreBench(t)
 	r := b.put(true)
 	b.submit(r)
 	for sent := b.relays(); len(sent) > 0; sent = b.relays() {
 		b.refuse(sent[0])
 	}
 	kept := b.hintOwners(r.Key.Name())
-	if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") && o.Since != 0 }) {
-		t.Errorf("there is no marker for the other site: %v", kept)
+	if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.DatacentreOwner("us") && o.Since != 0 }) {
+		t.Errorf("there is no marker for the other datacentre: %v", kept)
 	}
 }
 
 // relayLost is the scenario relay-lost: A gets a write from another datacentre, and may lose power at any time. C is dead.
 func relayLost(t *testing.T) string {
-	b := newSiteBench(t)
+	b := newDatacentreBench(t)
 	b.believe(core.Dead, "c")
 	key := newKey(b.key(true))
 	e := core.Envelope{
@@ -114,18 +114,18 @@ func relayLost(t *testing.T) string {
 
 // eachLayout is the scenario each-layout: x, y and z have the key in the other datacentre, and w replaces z there.
 func eachLayout(t *testing.T) string {
-	b := newSiteBench(t)
+	b := newDatacentreBench(t)
 	before := *b.Coordinator.view
-	filled := before.Sites[0].Layouts.Newest()
-	setSite := func(l core.LayoutState) {
+	filled := before.OtherDatacentres[0].Layouts.Newest()
+	setDatacentre := func(l core.LayoutState) {
 		v := before
-		v.Sites = []core.Site{core.NewSite("us", l)}
-		v.Peers = append(slices.Clone(v.Peers), core.Peer{ID: "w", Addr: "w", Start: 1, Site: "us", Status: core.Alive})
+		v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", l)}
+		v.Peers = append(slices.Clone(v.Peers), core.Peer{ID: "w", Addr: "w", Start: 1, HomeID: "us", Status: core.Alive})
 		slices.SortFunc(v.Peers, func(a, b core.Peer) int { return strings.Compare(string(a.ID), string(b.ID)) })
 		b.SetView(b.now, &v, &b.out)
 		b.collect()
 	}
-	setSite(core.LayoutState{Live: []*ring.Layout{filled}, Phase: core.PhaseDone})
+	setDatacentre(core.LayoutState{Live: []*ring.Layout{filled}, Phase: core.PhaseDone})
 	next, err := filled.Plan(filled.Name().Number+1, []ring.Member{{ID: "w", Weight: 1}, {ID: "x", Weight: 1}, {ID: "y", Weight: 1}}, 3)
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func eachLayout(t *testing.T) string {
 	if len(b.replies) > 0 {
 		return "the write is acknowledged, and w does not have it"
 	}
-	setSite(changing)
+	setDatacentre(changing)
 	b.answer(b.take("x"), &core.Applied{})
 	b.answer(b.take("w"), &core.Applied{})
 	if len(b.replies) > 0 {
@@ -167,11 +167,11 @@ func foreignResult(t *testing.T) string {
 		t.Fatal(err)
 	}
 	v := &core.View{
-		Self: "x", Cluster: 1, Site: "us", Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: []*ring.Layout{first, next}, Phase: core.PhaseCopy},
-		Sites: []core.Site{core.NewSite("eu", core.LayoutState{Live: []*ring.Layout{first}, Phase: core.PhaseDone})},
+		Self: "x", Cluster: 1, HomeID: "us", Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: []*ring.Layout{first, next}, Phase: core.PhaseCopy},
+		OtherDatacentres: []core.Datacentre{core.NewDatacentre("eu", core.LayoutState{Live: []*ring.Layout{first}, Phase: core.PhaseDone})},
 	}
 	for _, n := range []id.Node{"a", "b", "c"} {
-		v.Peers = append(v.Peers, core.Peer{ID: n, Addr: string(n), Start: 1, Site: "eu", Status: core.Alive})
+		v.Peers = append(v.Peers, core.Peer{ID: n, Addr: string(n), Start: 1, HomeID: "eu", Status: core.Alive})
 	}
 	b.SetView(b.now, v, &b.out)
 	r := b.put(false)
@@ -199,8 +199,8 @@ func TestRelayScenario(t *testing.T) {
 
 // A read with a quorum in each datacentre needs votes of us, also while us copies its data from here. It may have finished
 // since, and have newer writes.
-func TestReadNeedsTheSiteThatCopies(t *testing.T) {
-	b := newSiteBench(t)
+func TestReadNeedsTheDatacentreThatCopies(t *testing.T) {
+	b := newDatacentreBench(t)
 	b.get(b.key(true), core.Options{Quorum: core.QuorumEach})
 	b.answer(b.take("b"), &core.ReadReply{})
 	b.answer(b.take("c"), &core.ReadReply{})

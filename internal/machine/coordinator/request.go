@@ -128,7 +128,7 @@ func (c *Coordinator) quorumKind(q core.Quorum) core.Quorum {
 	switch {
 	case q == core.QuorumSloppy || q == core.QuorumStrict:
 		return q
-	case (q == core.QuorumEach || q == core.QuorumDefault && c.config.Each) && len(c.view.Sites) > 0:
+	case (q == core.QuorumEach || q == core.QuorumDefault && c.config.Each) && len(c.view.OtherDatacentres) > 0:
 		return core.QuorumEach
 	case c.config.Strict || c.config.Each || q == core.QuorumEach:
 		return core.QuorumStrict

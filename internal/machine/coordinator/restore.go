@@ -32,7 +32,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 	code := c.mayBegin(now, r.Request)
 	switch {
 	case code != core.CodeOK:
-	case len(c.view.Layouts.Live) > 1 || len(c.view.Sites) > 0:
+	case len(c.view.Layouts.Live) > 1 || len(c.view.OtherDatacentres) > 0:
 		code = core.CodeUnsupported
 	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
 		code = core.CodeQuorum

@@ -84,9 +84,9 @@ func TestKeysOfAFailedSliceAreNotMintedAgain(t *testing.T) {
 
 func TestSliceIsRefusedBeforeItIsSent(t *testing.T) {
 	for name, edit := range map[string]func(*core.View){
-		"an older release": func(v *core.View) { v.Agreed, v.Format = core.FormatCells, core.FormatCells },
-		"a layout change":  func(v *core.View) { v.Layouts.Live = append(v.Layouts.Live[:1:1], v.Layouts.Live[0]) },
-		"another site":     func(v *core.View) { v.Sites = []core.Site{core.NewSite("us", v.Layouts)} },
+		"an older release":   func(v *core.View) { v.Agreed, v.Format = core.FormatCells, core.FormatCells },
+		"a layout change":    func(v *core.View) { v.Layouts.Live = append(v.Layouts.Live[:1:1], v.Layouts.Live[0]) },
+		"another datacentre": func(v *core.View) { v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", v.Layouts)} },
 		"suspected owners": func(v *core.View) {
 			for i := range v.Peers {
 				v.Peers[i].Status = core.Suspected

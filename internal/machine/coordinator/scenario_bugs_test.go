@@ -38,7 +38,7 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"change-unseen", bug.ChangeUnseen, playFile},
 		{"relay-lost", bug.RelayAtOnce, relayLost},
 		{"each-layout", bug.VoteByOlderLayout, eachLayout},
-		{"empty-site-read", bug.ReadEmptySite, emptySiteRead},
+		{"empty-datacentre-read", bug.ReadEmptySite, emptyDatacentreRead},
 		{"delete-while-counting", bug.ForgetCounts, playFile},
 		{"late-forward", bug.BeginLate, playFile},
 		{"late-after-read", bug.BeginLate, playFile},

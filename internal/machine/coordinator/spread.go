@@ -10,11 +10,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
 
-// spreading passes a write of another site on to the owners of this one.
+// spreading passes a write of another datacentre on to the owners of this one.
 type spreading struct {
 	defaults
 	r *request
-	// from is the Relay of the other site.
+	// from is the Relay of the other datacentre.
 	from *core.Envelope
 	// put stands in for the request of a client.
 	put core.Request
@@ -23,7 +23,7 @@ type spreading struct {
 	batch uint64
 }
 
-// Spread merges a set that another site has sent, and passes it on. The answer follows when each owner in this site
+// Spread merges a set that another datacentre has sent, and passes it on. The answer follows when each owner in this datacentre
 // has the set durably, or this node a marker for it (scenario relay-lost).
 func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 	m := e.Msg.(*core.Relay)
@@ -66,12 +66,12 @@ func (s *spreading) relayout(now core.Now, out *core.Out) outcome {
 	return then(wait)
 }
 
-// askOwners sends the set to the owners in this site that have no part in the request yet.
+// askOwners sends the set to the owners in this datacentre that have no part in the request yet.
 func (s *spreading) askOwners(now core.Now, out *core.Out) {
 	r, c := s.r, s.r.c
 	live := c.view.Layouts.Live
-	if slices.ContainsFunc(c.view.Sites, func(o core.Site) bool { return c.view.Fills(&o) }) {
-		live = live[1:] // the owners in the older layout belong to the site that this one copies from
+	if slices.ContainsFunc(c.view.OtherDatacentres, func(o core.Datacentre) bool { return c.view.Fills(&o) }) {
+		live = live[1:] // the owners in the older layout belong to the datacentre that this one copies from
 	}
 	for _, l := range live {
 		for _, owner := range l.Owners(r.partition) {
@@ -134,9 +134,9 @@ func (s *spreading) end(now core.Now, out *core.Out) outcome {
 	return s.answer(now, out)
 }
 
-// answer answers the other site when all that this node has written is durable.
+// answer answers the other datacentre when all that this node has written is durable.
 func (s *spreading) answer(now core.Now, out *core.Out) outcome {
-	invariant.Require(s.r.own.State == quorum.Done, "another site is told of a copy only when it is durable")
+	invariant.Require(s.r.own.State == quorum.Done, "another datacentre is told of a copy only when it is durable")
 	answer := s.r.c.reply(now, s.from, &core.Relayed{})
 	answer.CanWait = true // no client waits for it
 	out.SendsHeld = append(out.SendsHeld, answer)

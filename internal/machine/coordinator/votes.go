@@ -46,10 +46,10 @@ func (r *request) layouts() []*ring.Layout {
 		return all
 	}
 	all = slices.Clone(all)
-	for i := range r.c.view.Sites {
-		// A read needs all live layouts, too. Another site may have ended its change since, and have newer writes. While it
-		// copied its first data, the owners in its older layout were those of this site.
-		if s := &r.c.view.Sites[i]; !r.c.view.Fills(s) {
+	for i := range r.c.view.OtherDatacentres {
+		// A read needs all live layouts, too. Another datacentre may have ended its change since, and have newer writes. While it
+		// copied its first data, the owners in its older layout were those of this datacentre.
+		if s := &r.c.view.OtherDatacentres[i]; !r.c.view.Fills(s) {
 			all = append(all, s.Layouts.Live...)
 		}
 	}
@@ -75,9 +75,9 @@ func (r *request) awaitsAnswer() bool {
 // Status implements quorum.Cluster.
 func (r *request) Status(n id.Node) core.Status { return r.c.status(n) }
 
-// AnswersReads implements quorum.Cluster. In this site and in each other one, the owners of one layout answer reads. The
+// AnswersReads implements quorum.Cluster. In this datacentre and in each other one, the owners of one layout answer reads. The
 // new owners in any other layout are still copying, or have been replaced.
 func (r *request) AnswersReads(l *ring.Layout) bool {
 	v := r.c.view
-	return l == v.ReadLayout() || slices.ContainsFunc(v.Sites, func(s core.Site) bool { return l == s.Layouts.Reading() })
+	return l == v.ReadLayout() || slices.ContainsFunc(v.OtherDatacentres, func(s core.Datacentre) bool { return l == s.Layouts.Reading() })
 }

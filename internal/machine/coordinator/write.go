@@ -362,14 +362,14 @@ func (w *writing) otherOwners(yield func(id.Node) bool) {
 	}
 }
 
-// addMissed adds an owner that gets a marker, unless a fallback has the write for it. Another site gets one for all its owners.
+// addMissed adds an owner that gets a marker, unless a fallback has the write for it. Another datacentre gets one for all its owners.
 func (w *writing) addMissed(missed []id.Node, owner id.Node) []id.Node {
 	if w.r.calls.first(func(p *peer) bool { return p.For == owner && p.State == quorum.Done }) != nil {
 		return missed
 	}
 	view := w.r.c.view
-	if site := view.FindSiteOwner(owner); site != nil && !view.Layouts.Owns(owner, w.r.partition) {
-		owner = site.Owner
+	if dc := view.FindDatacentreOwner(owner); dc != nil && !view.Layouts.Owns(owner, w.r.partition) {
+		owner = dc.Owner
 	}
 	if slices.Contains(missed, owner) {
 		return missed

@@ -6,7 +6,7 @@
 //
 // A tombstone keeps a deleted value from coming back. It may be removed when no node stores a
 // version that it replaced, and no message with one is in flight. A round finds this out for many
-// keys of a partition at once. Its leader is the first owner in the first site. Its participants
+// keys of a partition at once. Its leader is the first owner in the first datacentre. Its participants
 // are the holders, which are the members that may store keys of the partition (holders.go).
 //
 // Once in Config.Interval the leader searches the due index for keys that are in no round yet

@@ -144,7 +144,7 @@ func (f *Forget) SetView(now core.Now, v *core.View) {
 
 // pauseOf returns why no round can run in a view.
 func pauseOf(v *core.View) core.RemovalPause {
-	changing := slices.ContainsFunc(v.Sites, func(s core.Site) bool { return s.Layouts.Phase != core.PhaseDone })
+	changing := slices.ContainsFunc(v.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Phase != core.PhaseDone })
 	switch {
 	case len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing:
 		return core.PausedForLayout

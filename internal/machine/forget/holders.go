@@ -18,8 +18,8 @@ import (
 type holders struct {
 	starts map[id.Node]uint64 // of the holders
 	// digest covers these starts and the IDs of all members. Nodes compare it, because the leader of a round may not have
-	// heard of a member that has a hint. With a limit of fallbacks it also covers the layouts of all sites, because
-	// messages have only the stamp of their sender's site (scenario release-unaware).
+	// heard of a member that has a hint. With a limit of fallbacks it also covers the layouts of all datacentres, because
+	// messages have only the stamp of their sender's datacentre (scenario release-unaware).
 	digest uint64
 }
 
@@ -67,9 +67,9 @@ func (f *Forget) participantsOf(p *partition, out *core.Out) []participant {
 	return all
 }
 
-// owns reports whether a member owns a partition in the layout of its site.
+// owns reports whether a member owns a partition in the layout of its datacentre.
 func (f *Forget) owns(n id.Node, p ring.Partition) bool {
-	return f.layout.Owns(n, p) || slices.ContainsFunc(f.view.Sites, func(s core.Site) bool { return s.Layouts.Newest().Owns(n, p) })
+	return f.layout.Owns(n, p) || slices.ContainsFunc(f.view.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Newest().Owns(n, p) })
 }
 
 // isReleased reports whether a member has stored nothing of a partition throughout a round in the live layouts.
@@ -127,14 +127,14 @@ func (f *Forget) mayMissHolder(now core.Now, r *round) bool {
 	return f.view.LimitsFallbacks() && !asksAll && f.informedSince > now.Mono-f.gap()/2
 }
 
-// digestOfLayouts returns a digest of the stamps of all sites. It is the same in each site.
+// digestOfLayouts returns a digest of the stamps of all datacentres. It is the same in each datacentre.
 func digestOfLayouts(v *core.View) uint64 {
-	digest := func(site string, s core.Stamp) uint64 {
-		return xxhash.Sum64(fmt.Appendf(nil, "%d %q %d %d %d", v.Cluster, site, s.Layout.Number, s.Layout.Digest, s.Phase))
+	digest := func(datacentreID string, s core.Stamp) uint64 {
+		return xxhash.Sum64(fmt.Appendf(nil, "%d %q %d %d %d", v.Cluster, datacentreID, s.Layout.Number, s.Layout.Digest, s.Phase))
 	}
-	sum := digest(v.Site, v.Stamp())
-	for i := range v.Sites {
-		sum += digest(v.Sites[i].Name, v.Sites[i].Layouts.Stamp())
+	sum := digest(v.HomeID, v.Stamp())
+	for i := range v.OtherDatacentres {
+		sum += digest(v.OtherDatacentres[i].ID, v.OtherDatacentres[i].Layouts.Stamp())
 	}
 	return sum
 }

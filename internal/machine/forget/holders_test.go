@@ -16,7 +16,7 @@ func holderScenarios() []coretest.Scenario {
 
 func TestHolderScenarios(t *testing.T) { coretest.RunScenarios(t, holderScenarios()) }
 
-// releaseUnaware plays the scenario release-unaware: the leader knows layout 3 of another site, where F still has layout 1. Both
+// releaseUnaware plays the scenario release-unaware: the leader knows layout 3 of another datacentre, where F still has layout 1. Both
 // layouts have the same holders.
 func releaseUnaware(t *testing.T) string {
 	t.Helper()
@@ -29,25 +29,25 @@ func releaseUnaware(t *testing.T) string {
 	eu := must(ring.Form(1, 1, []ring.Member{{ID: "eu", Weight: 1}}))
 	first := must(must(ring.Form(1, 1, []ring.Member{{ID: "us", Weight: 1}})).WithFallbackLimit(1))
 	third := must(first.Plan(3, first.Members(), 1))
-	leader := nodeOfSite("eu", eu, "us", third)
+	leader := nodeOfDatacentre("eu", eu, "us", third)
 	request := &core.Envelope{From: "eu", Stamp: leader.view.Stamp(), Msg: &core.Track{Members: leader.holdersOf(0).digest}}
-	if why := nodeOfSite("us", third, "eu", eu).refuse(request); why != 0 {
+	if why := nodeOfDatacentre("us", third, "eu", eu).refuse(request); why != 0 {
 		t.Fatalf("a member with the leader's layouts refuses the round: %v", why)
 	}
-	if nodeOfSite("us", first, "eu", eu).refuse(request) == 0 {
+	if nodeOfDatacentre("us", first, "eu", eu).refuse(request) == 0 {
 		return "a member with an earlier layout takes part in the round"
 	}
 	return ""
 }
 
-// nodeOfSite returns the machine of a node whose only peer is in another site. Both have the names of their sites.
-func nodeOfSite(self id.Node, own *ring.Layout, peer id.Node, other *ring.Layout) *Forget {
+// nodeOfDatacentre returns the machine of a node whose only peer is in another datacentre. Both have the names of their datacentres.
+func nodeOfDatacentre(self id.Node, own *ring.Layout, peer id.Node, other *ring.Layout) *Forget {
 	stable := func(l *ring.Layout) core.LayoutState {
 		return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
 	}
 	v := &core.View{
-		Self: self, Site: string(self), Layouts: stable(own),
-		Sites: []core.Site{core.NewSite(string(peer), stable(other))}, Peers: []core.Peer{{ID: peer, Site: string(peer), Start: 1}},
+		Self: self, HomeID: string(self), Layouts: stable(own),
+		OtherDatacentres: []core.Datacentre{core.NewDatacentre(string(peer), stable(other))}, Peers: []core.Peer{{ID: peer, HomeID: string(peer), Start: 1}},
 	}
 	return &Forget{view: v, layout: own, layouts: digestOfLayouts(v), starts: startsOf(v, 1), holders: map[ring.Partition]*holders{}}
 }

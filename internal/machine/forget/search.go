@@ -58,11 +58,11 @@ func (f *Forget) planSearches(now core.Now) {
 	}
 	f.partitions, f.search = nil, nil
 	l := f.view.ReadLayout()
-	firstSite := len(f.view.Sites) == 0 || f.view.Site <= f.view.Sites[0].Name
+	firstDatacentre := len(f.view.OtherDatacentres) == 0 || f.view.HomeID <= f.view.OtherDatacentres[0].ID
 	for n := f.config.Shard; l != nil && n < l.Partitions(); n += f.config.Shards {
 		if p := ring.Partition(n); l.Owns(f.config.Self, p) {
 			f.partitions = append(f.partitions, &partition{
-				number: p, leads: f.layout != nil && firstSite && l.Owners(p)[0] == f.config.Self,
+				number: p, leads: f.layout != nil && firstDatacentre && l.Owners(p)[0] == f.config.Self,
 				due: now.Mono + time.Duration(f.rng.Int64N(int64(f.config.Interval))), delay: delays[p],
 			})
 		}

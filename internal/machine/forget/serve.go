@@ -29,11 +29,11 @@ func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 func (f *Forget) refuse(e *core.Envelope) core.Refusal {
 	l, stamp := f.layout, f.view.Stamp()
 	if p, ok := f.view.Peer(e.From); ok && l != nil && f.view.IsForeign(e.From) {
-		site := f.view.FindSite(p.Site)
-		if site == nil {
+		dc := f.view.FindDatacentre(p.HomeID)
+		if dc == nil {
 			return core.RefusedBehind
 		}
-		l, stamp = site.Layouts.Newest(), site.Layouts.Stamp()
+		l, stamp = dc.Layouts.Newest(), dc.Layouts.Stamp()
 	}
 	_, members, keys := fieldsOf(e.Msg)
 	isElsewhere := func(k core.KeyDigest) bool { return l.At(k.Key.Position()) != e.Partition }

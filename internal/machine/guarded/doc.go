@@ -23,7 +23,7 @@
 //
 // # Decisions
 //
-//   - The owners come from a decision.Guard, and not from the layouts. Two layouts can compete, and each site has its
+//   - The owners come from a decision.Guard, and not from the layouts. Two layouts can compete, and each datacentre has its
 //     own. Guards follow each other in one line, and name disks.
 //   - A ballot names no node. An owner promises each number once, so only one round gets a majority for it.
 //   - A state keeps outcomes for each sending process, which says in each write which ones it no longer needs. An ID

@@ -235,7 +235,7 @@ func (m *Machine) isLive(now core.Now, n id.Node) bool {
 }
 
 // ownersOf returns the owners of a partition in the older live group. Before the first guard they are those of the
-// layouts, so that the first site hears that one is needed. The result is valid until the next call.
+// layouts, so that the first datacentre hears that one is needed. The result is valid until the next call.
 func (m *Machine) ownersOf(p ring.Partition) []id.Node {
 	m.owners = m.owners[:0]
 	if g := m.view.Guard; g != nil {
@@ -244,8 +244,8 @@ func (m *Machine) ownersOf(p ring.Partition) []id.Node {
 		}
 	} else if l := m.view.ReadLayout(); l != nil {
 		m.owners = append(m.owners, l.Owners(p)...)
-		for i := range m.view.Sites {
-			m.owners = append(m.owners, m.view.Sites[i].Layouts.Newest().Owners(p)...)
+		for i := range m.view.OtherDatacentres {
+			m.owners = append(m.owners, m.view.OtherDatacentres[i].Layouts.Newest().Owners(p)...)
 		}
 	}
 	return m.owners

@@ -38,7 +38,7 @@
 //  2. Each member sends them again, because these requests may have added some, and a node that
 //     leaves may have passed some on. A hint that is gone by then is at an owner (scenario refill-hint).
 //  3. N−W+1 filled owners send their replicas. If there are fewer, all owners do, and one in another
-//     site. A new disk then asks the owners in the next layout too. Owners that were removed from the
+//     datacentre. A new disk then asks the owners in the next layout too. Owners that were removed from the
 //     cluster are not waited for.
 //
 // Each source has adopted this node's newest layout before. From then on it refuses requests with

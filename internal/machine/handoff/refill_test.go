@@ -21,7 +21,7 @@ func refillScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "unfilled-source", Bug: bug.UnfilledSource, Run: unfilledSource},
 		{Name: "refill-asks-unfilled", Bug: bug.SkipUnfilled, Run: refillAsksUnfilled},
-		{Name: "refill-other-site", Bug: bug.SkipOtherSite, Run: refillOtherSite},
+		{Name: "refill-other-datacentre", Bug: bug.SkipOtherSite, Run: refillOtherDatacentre},
 		{Name: "refill-while-growing", Bug: bug.SkipNextOwners, Run: refillWhileGrowing},
 		{Name: "refill-restart", Bug: bug.CursorAhead, Run: refillRestart},
 		{Name: "crash-in-ingest", Bug: bug.CursorBeforeIngest, Run: crashInIngest},
@@ -102,8 +102,8 @@ func refillAsksUnfilled(t *testing.T) string {
 	return ""
 }
 
-// refillOtherSite: all owners in a site have new disks, and only the other site has x.
-func refillOtherSite(t *testing.T) string {
+// refillOtherDatacentre: all owners in a datacentre have new disks, and only the other datacentre has x.
+func refillOtherDatacentre(t *testing.T) string {
 	t.Helper()
 	here, there, key := onePartition(t, 2, "a", "b"), onePartition(t, 2, "u", "v"), []byte("k")
 	c := newCluster(t, "a", "b", "u", "v")
@@ -113,15 +113,15 @@ func refillOtherSite(t *testing.T) string {
 		newDisks(v)
 		for i := range v.Peers {
 			if there.Has(v.Peers[i].ID) {
-				v.Peers[i].Site = "us"
+				v.Peers[i].HomeID = "us"
 			}
 		}
 		stable := func(l *ring.Layout) core.LayoutState {
 			return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
 		}
-		v.Sites = []core.Site{core.NewSite("us", stable(there))}
+		v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", stable(there))}
 		if there.Has(v.Self) {
-			v.Site, v.Layouts, v.Sites = "us", stable(there), []core.Site{core.NewSite("", stable(here))}
+			v.HomeID, v.Layouts, v.OtherDatacentres = "us", stable(there), []core.Datacentre{core.NewDatacentre("", stable(here))}
 		}
 	}
 	c.view(core.PhaseDone, "", here)

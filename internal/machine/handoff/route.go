@@ -95,9 +95,9 @@ func (r *router) receivers(p ring.Partition, owner id.Node) (peers []id.Node, to
 	if r.view.Layouts.Owns(owner, p) {
 		return []id.Node{owner}, false
 	}
-	if site := r.view.FindSiteOwner(owner); site != nil {
-		owners := site.Layouts.Newest().Owners(p)
-		i := max(0, slices.IndexFunc(owners, r.caller.IsReachable)) // in another site, one owner is enough
+	if dc := r.view.FindDatacentreOwner(owner); dc != nil {
+		owners := dc.Layouts.Newest().Owners(p)
+		i := max(0, slices.IndexFunc(owners, r.caller.IsReachable)) // in another datacentre, one owner is enough
 		return []id.Node{owners[i]}, false
 	}
 	all := r.liveOwners(p)
@@ -120,7 +120,7 @@ func (r *router) request(key core.Key, set version.Siblings, owner id.Node, pass
 	switch {
 	case passedOn:
 		return &core.Hint{Key: key, Set: set, Owner: owner}
-	case r.view.FindSiteOwner(owner) != nil && !r.view.Layouts.Owns(owner, r.view.ReadLayout().At(key.Position())):
+	case r.view.FindDatacentreOwner(owner) != nil && !r.view.Layouts.Owns(owner, r.view.ReadLayout().At(key.Position())):
 		return &core.Relay{Key: key, Set: set}
 	}
 	return &core.Apply{Key: key, Set: set}

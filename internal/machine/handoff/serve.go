@@ -40,11 +40,11 @@ func (s server) serve(now core.Now, e *core.Envelope, out *core.Out) {
 }
 
 // hasAdopted reports whether this node has adopted the layout in which a member becomes an owner. If the member belongs
-// to another site, it is enough that this node knows the layout, because then it also sends its writes there.
+// to another datacentre, it is enough that this node knows the layout, because then it also sends its writes there.
 func (s server) hasAdopted(n id.Node, layout ring.Name) bool {
 	if p, ok := s.view.Peer(n); ok && s.view.IsForeign(n) {
-		site := s.view.FindSite(p.Site)
-		return site != nil && site.Layouts.Stamp().Layout == layout
+		dc := s.view.FindDatacentre(p.HomeID)
+		return dc != nil && dc.Layouts.Stamp().Layout == layout
 	}
 	return s.view.Stamp().Layout == layout
 }

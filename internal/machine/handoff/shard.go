@@ -55,9 +55,9 @@ func (s *shard) isChunkOf(p ring.Partition, items []core.Item) bool {
 	return true
 }
 
-// hasNewLayouts reports whether the layouts of this site or of another one differ from those in an earlier view.
+// hasNewLayouts reports whether the layouts of this datacentre or of another one differ from those in an earlier view.
 func (s *shard) hasNewLayouts(before *core.View) bool {
-	return before.Stamp() != s.view.Stamp() || !before.HasSameSites(s.view)
+	return before.Stamp() != s.view.Stamp() || !before.HasSameDatacentres(s.view)
 }
 
 // isLeaving reports whether this node leaves, and has no partitions in the newest layout. Then

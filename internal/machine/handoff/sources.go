@@ -41,7 +41,7 @@ const (
 	replicaOfOwner
 	// replicaOfNextOwner is that of a node which gains the partition in a layout change. It never counts as filled.
 	replicaOfNextOwner
-	replicaOfOtherSite
+	replicaOfOtherDatacentre
 )
 
 // beginStage gives a pull the sources of a stage.
@@ -54,7 +54,7 @@ func (p *pull) beginStage(s stage) {
 	p.puller.rng.Shuffle(len(p.sources), func(i, j int) { p.sources[i], p.sources[j] = p.sources[j], p.sources[i] })
 	if s == replicas {
 		p.addNextOwners()
-		p.addOtherSites()
+		p.addOtherDatacentres()
 		return
 	}
 	for _, peer := range p.view.Peers {
@@ -80,12 +80,12 @@ func (p *pull) addNextOwners() {
 	}
 }
 
-// addOtherSites adds the owners in other sites as sources.
-func (p *pull) addOtherSites() {
-	for i := range p.view.Sites {
-		for _, n := range p.view.Sites[i].Layouts.Reading().Owners(p.partition) {
+// addOtherDatacentres adds the owners in other datacentres as sources.
+func (p *pull) addOtherDatacentres() {
+	for i := range p.view.OtherDatacentres {
+		for _, n := range p.view.OtherDatacentres[i].Layouts.Reading().Owners(p.partition) {
 			if p.view.IsForeign(n) && !p.from.Owns(n, p.partition) && !bug.On(bug.SkipOtherSite) {
-				p.addSource(n, replicaOfOtherSite)
+				p.addSource(n, replicaOfOtherDatacentre)
 			}
 		}
 	}
@@ -135,9 +135,9 @@ func (p *pull) needs(s *source) bool {
 	case s.kind == replicaOfNextOwner:
 		return p.view.Layouts.Owns(s.node, p.partition) // the change may have been cancelled
 	}
-	// One owner in another site is enough. The link may be cut for long, so a dead one is not waited for.
+	// One owner in another datacentre is enough. The link may be cut for long, so a dead one is not waited for.
 	peer, known := p.view.Peer(s.node)
-	return known && peer.Status != core.Dead && p.countFilled(replicaOfOtherSite) == 0
+	return known && peer.Status != core.Dead && p.countFilled(replicaOfOtherDatacentre) == 0
 }
 
 // needsHints reports whether a pull must ask a node for its hints.
@@ -148,7 +148,7 @@ func (p *pull) needsHints(n id.Node) bool {
 	case max(p.view.Agreed, p.view.Possible) < core.FormatFill || bug.On(bug.SkipHints):
 		return false
 	case !known:
-		return p.from.Has(n) && !p.isOfOtherSite()
+		return p.from.Has(n) && !p.isOfOtherDatacentre()
 	case oldVotesCount && !bug.On(bug.SkipDeadHints):
 		return true // any member may be the coordinator of a request
 	case p.view.IsForeign(n):
@@ -169,8 +169,8 @@ func (p *pull) replacesRefill() bool {
 	})
 }
 
-// isOfOtherSite reports whether a pull copies the first data of this site from another one.
-func (p *pull) isOfOtherSite() bool {
+// isOfOtherDatacentre reports whether a pull copies the first data of this datacentre from another one.
+func (p *pull) isOfOtherDatacentre() bool {
 	return slices.ContainsFunc(p.from.Owners(p.partition), p.view.IsForeign)
 }
 

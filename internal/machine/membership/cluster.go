@@ -28,7 +28,7 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 	if len(members) == 1 || bug.On(bug.ServeForming) {
 		d.Moved = layout.Name()
 	}
-	m.topology.Start(topology.Site{Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}, Decisions: d})
+	m.topology.Start(topology.Datacentre{Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}, Decisions: d})
 	for m.roster.Cluster == 0 {
 		m.roster.SetCluster(m.rng.Uint64())
 	}
@@ -54,7 +54,7 @@ func (m *Machine) joinCluster(now core.Now, state *core.GossipState) {
 	m.filling.Reset(!m.topology.Forming())
 	m.health.JudgeClock(now)
 	m.gossip.Schedule(now)
-	if m.topology.LacksSite() {
+	if m.topology.LacksDatacentre() {
 		m.gossip.Hasten(now)
 	}
 }
@@ -84,11 +84,11 @@ func (m *Machine) forgetCluster(now core.Now, remembers uint64) {
 	m.joiner.Reset(now)
 }
 
-// changeSite makes this node a member of the site of its datacentre, when the planner allows it.
-func (m *Machine) changeSite(now core.Now) {
-	if site, ok := m.planner.SiteToEnter(now); ok {
-		m.topology.Enter(site)
-		m.roster.EnterSite()
+// changeHome makes this node use the layouts of its own datacentre, when the planner allows it.
+func (m *Machine) changeHome(now core.Now) {
+	if dc, ok := m.planner.DatacentreToEnter(now); ok {
+		m.topology.Enter(dc)
+		m.roster.EnterDatacentre()
 		m.gossip.ForgetSent()
 		m.voting.Reset(now)
 		m.upkeep.Reset()

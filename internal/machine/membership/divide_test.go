@@ -33,7 +33,7 @@ func TestNamesOfDatacentres(t *testing.T) {
 }
 
 // Tools can read all records of a node in a divided cluster.
-func TestStoredSites(t *testing.T) {
+func TestStoredDatacentres(t *testing.T) {
 	w, eu, us := stretch(t)
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
@@ -46,8 +46,8 @@ func TestStoredSites(t *testing.T) {
 				}
 			}
 		}
-		if len(s.Sites) != 1 || s.Sites[0].Decisions.Home != other || s.Sites[0].Layouts.Newest() == nil {
-			t.Errorf("%s has stored the sites %+v; want %q", n.cfg.Self, s.Sites, other)
+		if len(s.Datacentres) != 1 || s.Datacentres[0].Decisions.Home != other || s.Datacentres[0].Layouts.Newest() == nil {
+			t.Errorf("%s has stored the datacentres %+v; want %q", n.cfg.Self, s.Datacentres, other)
 		}
 	}
 }

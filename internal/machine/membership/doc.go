@@ -9,7 +9,7 @@
 // The state is in parts. Each is a package that explains its own model, and uses only parts
 // that stand above it in this list:
 //
-//	topology  the layouts and decisions that this node knows, for each site
+//	topology  the layouts and decisions that this node knows, for each datacentre
 //	health    who is alive: phi, breakers, response times, clocks
 //	roster    the members and their records; digests; duplicate IDs
 //	diskage   whether this disk is an old copy
@@ -25,7 +25,7 @@
 //
 // The Machine puts the parts together. It passes each input to the parts that it concerns
 // (receive.go), and then lets all of them advance in a fixed order (finishStep). It changes
-// this node's cluster and site, which concerns all parts (cluster.go). It writes what has
+// this node's cluster and datacentre, which concerns all parts (cluster.go). It writes what has
 // changed (persist.go), and builds the view and the status (view.go).
 //
 // # Revisions

@@ -516,8 +516,8 @@ func (w *world) checkRetired(n *node, l *ring.Layout) {
 		w.addFault("%s uses %v, whose parent is unknown", n.cfg.Self, l.Name())
 		return
 	}
-	if st := n.machine.Status(); st.Member(n.cfg.Self).Site != "" && !slices.ContainsFunc(old.Members(), func(m ring.Member) bool { return l.Has(m.ID) }) {
-		return // it is the first layout of a new site
+	if st := n.machine.Status(); st.Member(n.cfg.Self).HomeID != "" && !slices.ContainsFunc(old.Members(), func(m ring.Member) bool { return l.Has(m.ID) }) {
+		return // it is the first layout of a new datacentre
 	}
 	refuses := core.Stamp{Layout: l.Name(), Phase: core.PhaseMoved}
 	for p := range old.Partitions() {

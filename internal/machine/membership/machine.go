@@ -70,13 +70,13 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 		return nil, err
 	}
 	self := initialRecord(&cfg)
-	self.Incarnation, self.Site, self.Renewed = s.Incarnation, s.Site, s.Guard.Renewed
+	self.Incarnation, self.HomeID, self.Renewed = s.Incarnation, s.HomeID, s.Guard.Renewed
 	m := &Machine{cfg: cfg, store: store, rng: core.Stream(cfg.Seed, fmt.Sprintf("membership %s %x", cfg.Self, cfg.Start))}
 	m.firstStamp = s.Layouts.Stamp()
 	m.drain.durable = s.Decisions.Drain
 	count := &m.counters
 	count.Durations = histogram.New(cfg.Buckets)
-	m.topology = topology.New(topology.Site{Name: s.Site, Layouts: s.Layouts, Decisions: s.Decisions}, s.Sites, count)
+	m.topology = topology.New(topology.Datacentre{ID: s.HomeID, Layouts: s.Layouts, Decisions: s.Decisions}, s.Datacentres, count)
 	m.health = health.New(cfg.health(), m.topology.Agreed)
 	m.roster = roster.New(s.Cluster, self, s.Members, m.topology, m.health, m.rng, count)
 	m.disk = diskage.New(diskage.Config{GossipInterval: cfg.GossipInterval, ForceServe: cfg.ForceServe, HasSetAside: cfg.HasSetAside},
@@ -128,7 +128,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.guarding.Advance(m.planner.Reports)
 	m.filling.Advance(now, m.planner.Reports)
 	m.planner.UpdateSelf(m.guarding.Newest.Guard.Has(m.cfg.Self))
-	m.changeSite(now)
+	m.changeHome(now)
 	m.planner.AdvancePhase()
 	m.advanceFounding(now, out)
 	m.planner.Plan(now, m.disk.Confirmed)
@@ -197,7 +197,7 @@ func (m *Machine) Report(now core.Now, reports []core.PeerReport, out *core.Out)
 		}
 		m.health.Report(now, p.Health, r)
 		m.disk.NoteVoted(r.Peer, r.Voted)
-		if m.topology.StampOf(p.Record.Site).Older(r.Ahead) || r.GuardAhead {
+		if m.topology.StampOf(p.Record.HomeID).Older(r.Ahead) || r.GuardAhead {
 			m.gossip.SendExtra(now, p, out)
 		}
 	}
@@ -275,9 +275,9 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
 	case m.health.NonVoter() != "":
 		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
-	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatSites:
+	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatDatacentres:
 		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Kind == core.DrainSite && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
+	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
 		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
 		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")

@@ -168,24 +168,24 @@ func TestInvalidLayoutsAreDropped(t *testing.T) {
 			if got := n.machine.Status().Layouts.Stamp(); got != before.Stamp() || n.counters().Invalid != 1 {
 				t.Errorf("uses layout %v, counters %+v", got, n.counters())
 			}
-			testInvalidSite(t, tt.layouts)
+			testInvalidDatacentre(t, tt.layouts)
 		})
 	}
 }
 
-// testInvalidSite sends invalid layouts as those of another site. A node must not store that site, because it could not
-// start again.
-func testInvalidSite(t *testing.T, layouts func(current *ring.Layout) core.LayoutState) {
+// testInvalidDatacentre sends invalid layouts as those of another datacentre. A node must not store that datacentre, because it could
+// not start again.
+func testInvalidDatacentre(t *testing.T, layouts func(current *ring.Layout) core.LayoutState) {
 	t.Helper()
 	w, n := formCluster(t)
 	sender := record("n2")
-	sender.Site = "us"
+	sender.HomeID = "us"
 	e := n.gossip(sender, layouts(n.machine.Status().Layouts.Live[0]))
-	e.Msg.(*core.Gossip).State.Site = sender.Site
+	e.Msg.(*core.Gossip).State.DatacentreID = sender.HomeID
 	n.deliver(e)
 	w.run(100 * time.Millisecond)
-	if sites := n.machine.Status().Sites; len(sites) > 0 || n.counters().Invalid != 1 {
-		t.Errorf("knows the sites %+v, counters %+v", sites, n.counters())
+	if datacentres := n.machine.Status().OtherDatacentres; len(datacentres) > 0 || n.counters().Invalid != 1 {
+		t.Errorf("knows the datacentres %+v, counters %+v", datacentres, n.counters())
 	}
 	n.restart(t)
 }

@@ -23,8 +23,8 @@ func (m *Machine) judgeOldDisk(failure error, e *core.Envelope, sender *core.Mem
 		return failure
 	}
 	t := m.topology
-	known := append(slices.Clone(state.Sites), core.SiteVersion{Name: sender.Site, Stamp: e.Stamp, Decided: state.Decided})
-	stampAtSender, _ := topology.VersionOf(known, t.Site)
+	known := append(slices.Clone(state.Datacentres), core.DatacentreVersion{ID: sender.HomeID, Stamp: e.Stamp, Decided: state.Decided})
+	stampAtSender, _ := topology.VersionOf(known, t.HomeID)
 	switch {
 	case t.Layouts.Stamp() == m.firstStamp && !m.firstStamp.Older(stampAtSender):
 		return failure
@@ -36,12 +36,12 @@ func (m *Machine) judgeOldDisk(failure error, e *core.Envelope, sender *core.Mem
 	return failure
 }
 
-// lacksDecisions reports whether another node knows newer decisions of a site.
-func (m *Machine) lacksDecisions(v core.SiteVersion) bool {
+// lacksDecisions reports whether another node knows newer decisions of a datacentre.
+func (m *Machine) lacksDecisions(v core.DatacentreVersion) bool {
 	t := m.topology
-	if v.Name == t.Site {
+	if v.ID == t.HomeID {
 		return v.Decided > t.Decisions.Number
 	}
-	_, decided := topology.VersionOf(t.Versions(), v.Name)
-	return v.Decided > decided && !t.IsRemovedSite(v.Name)
+	_, decided := topology.VersionOf(t.Versions(), v.ID)
+	return v.Decided > decided && !t.IsRemovedDatacentre(v.ID)
 }

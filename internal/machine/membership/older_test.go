@@ -293,14 +293,14 @@ func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
 			w.run(20 * time.Second)
 			w.sending = func(e *core.Envelope) {
 				if e.From == "n6" {
-					stateOf(e).Format = core.FormatSites
+					stateOf(e).Format = core.FormatDatacentres
 				}
 			}
 			us[2].restart(t)
 			w.run(trialPeriod - time.Minute)
 			w.sending = func(*core.Envelope) {}
 			us[2].restart(t)
-			w.expectTrial(t, core.FormatSites)
+			w.expectTrial(t, core.FormatDatacentres)
 
 			gone, left := eu, us
 			if lost == "us" {

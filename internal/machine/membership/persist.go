@@ -8,7 +8,7 @@ import (
 
 // written tells which state is in the store, or on its way there.
 type written struct {
-	identity, members, layouts, sites, decisions, votes, ownVotes, guard, fill revision.Seen
+	identity, members, layouts, datacentres, decisions, votes, ownVotes, guard, fill revision.Seen
 
 	left    bool
 	indexed stored.Indexed // of this start
@@ -38,8 +38,8 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		m.batches.layouts = batch
 		stored.Write(out, stored.LayoutsRecord, stored.EncodeLayouts(t.Layouts))
 	}
-	if w.sites.Update(t.Revision.Others) || members && t.IsDivided() {
-		stored.Write(out, stored.SitesRecord, stored.EncodeSites(t.Site, t.Others, m.roster.Peers))
+	if w.datacentres.Update(t.Revision.Others) || members && t.IsDivided() {
+		stored.Write(out, stored.DatacentresRecord, stored.EncodeDatacentres(t.HomeID, t.Others, m.roster.Peers))
 	}
 	if w.decisions.Update(t.Revision.Decisions) && inCluster {
 		m.batches.decisions = batch

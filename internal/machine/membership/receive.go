@@ -78,7 +78,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.joiner.JoinableCluster(sender.ID)), out)
 	case m.topology.IsRemoved(&sender):
 		state := m.gossip.OwnRecord(m.roster.Cluster)
-		state.Site, state.Decisions = m.topology.RemovalOf(&sender)
+		state.DatacentreID, state.Decisions = m.topology.RemovalOf(&sender)
 		m.gossip.Reply(now, e, sender.Addr, state, out)
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
@@ -119,7 +119,7 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 // as this member. Another live process has this ID then, and the rest of the message is ignored.
 func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipState, sender core.Member, out *core.Out) *roster.Peer {
 	t, self := m.topology, &m.roster.Self
-	foreign, own := sender.Site != t.Site, state.Site == t.Site
+	foreign, own := sender.HomeID != t.HomeID, state.DatacentreID == t.HomeID
 	if !foreign && !t.PlausibleStamp(e.Stamp) {
 		m.counters.Invalid++
 		return nil
@@ -136,7 +136,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	m.roster.Merge(now, &sender, state)
 	if own {
 		t.AdoptLayouts(state.Layouts)
-	} else if out.Failed = m.learnSite(now, e.From, state); out.Failed != nil {
+	} else if out.Failed = m.learnDatacentre(now, e.From, state); out.Failed != nil {
 		return nil
 	}
 	p, found := m.roster.Peer(e.From)
@@ -154,7 +154,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 		m.health.RoundTrip(now, p.Health, trip, state.Wall)
 	}
 	if foreign {
-		p.Stamp, p.Decided = topology.VersionOf(state.Sites, t.Site)
+		p.Stamp, p.Decided = topology.VersionOf(state.Datacentres, t.HomeID)
 		return p
 	}
 	p.Stamp, p.Decided = e.Stamp, state.Decided
@@ -164,14 +164,14 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	return p
 }
 
-// learnSite takes the layouts and decisions of another site. It returns an error if they have
+// learnDatacentre takes the layouts and decisions of another datacentre. It returns an error if they have
 // removed this node's disk.
-func (m *Machine) learnSite(now core.Now, from id.Node, state *core.GossipState) error {
+func (m *Machine) learnDatacentre(now core.Now, from id.Node, state *core.GossipState) error {
 	if expelled, err := m.topology.ObeyRemoval(&m.roster.Self, from, &state.Decisions); expelled || err != nil {
 		return err
 	}
 	newly := m.topology.NewlyRemoved(&state.Decisions)
-	askAgain, decided := m.topology.LearnSite(state)
+	askAgain, decided := m.topology.LearnDatacentre(state)
 	if askAgain {
 		m.gossip.Hasten(now)
 	}

@@ -36,11 +36,11 @@ func TestFirstStartNeedsItsRules(t *testing.T) {
 }
 
 // The same for datacentres with their own copies.
-func TestSiteScenariosNeedTheirRules(t *testing.T) {
-	coretest.RunScenariosWithBugs(t, siteScenarios())
+func TestDatacentreScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, datacentreScenarios())
 }
 
 // The same for datacentres that were removed.
-func TestLostSiteScenariosNeedTheirRules(t *testing.T) {
-	coretest.RunScenariosWithBugs(t, lostSiteScenarios())
+func TestLostDatacentreScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, lostDatacentreScenarios())
 }

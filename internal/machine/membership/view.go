@@ -16,17 +16,17 @@ import (
 // view contains only durable state. It is never changed later.
 func (m *Machine) View() *core.View {
 	t, r := m.topology, m.roster
-	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksSite() {
+	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksDatacentre() {
 		return nil
 	}
 	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.drain.revision) {
 		return nil
 	}
 	v := &core.View{
-		Self: r.Self.ID, Cluster: r.Cluster, Site: t.Site, Layouts: t.Published, Sites: t.OthersView(),
+		Self: r.Self.ID, Cluster: r.Cluster, HomeID: t.HomeID, Layouts: t.Published, OtherDatacentres: t.OthersView(),
 		Format: m.health.Format(), Possible: m.health.PossibleFormat(), Agreed: t.Agreed(), Clock: m.health.Clock,
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
-		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
+		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedDatacentres) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
@@ -74,13 +74,13 @@ func (m *Machine) peerView(p *roster.Peer) core.Peer {
 // heartbeat alone does not update the list of members.
 func (m *Machine) Status() core.ClusterStatus {
 	s := core.ClusterStatus{
-		Self:     m.roster.Self.ID,
-		Cluster:  m.roster.DurableCluster,
-		Layouts:  m.topology.Published,
-		Sites:    m.topology.OthersView(),
-		Replicas: m.cfg.N,
-		Links:    m.planner.Reports[0].Links,
-		Mono:     m.now,
+		Self:             m.roster.Self.ID,
+		Cluster:          m.roster.DurableCluster,
+		Layouts:          m.topology.Published,
+		OtherDatacentres: m.topology.OthersView(),
+		Replicas:         m.cfg.N,
+		Links:            m.planner.Reports[0].Links,
+		Mono:             m.now,
 
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
 		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied,
@@ -146,7 +146,7 @@ func (m *Machine) waitReason() string {
 		return m.joiner.DescribeForming()
 	case m.roster.DurableCluster != 0 && !m.disk.Serving:
 		return m.disk.DescribeUnconfirmed()
-	case m.roster.DurableCluster != 0 && m.topology.LacksSite():
+	case m.roster.DurableCluster != 0 && m.topology.LacksDatacentre():
 		return "the layouts of the other datacentres"
 	case m.roster.DurableCluster != 0 && len(m.topology.Published.Live) > 0:
 		return ""

@@ -14,5 +14,5 @@ type barrierLocal struct {
 	*replica.Replica
 }
 
-// refusesClients reports whether this site drains. The runtime refuses requests too, but some may be in the queue already.
+// refusesClients reports whether this datacentre drains. The runtime refuses requests too, but some may be in the queue already.
 func (s *Shard) refusesClients() bool { return s.view.Drain != 0 && !bug.On(bug.DrainServes) }

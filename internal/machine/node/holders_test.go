@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// A node stores nothing of a partition that it does not hold, unless the sender has newer layouts of the same site.
+// A node stores nothing of a partition that it does not hold, unless the sender has newer layouts of the same datacentre.
 func TestOnlyHoldersStore(t *testing.T) {
 	l, err := newLayout(t, "n1", "n2", "n3", "n4", "n5", "n6", "n7").WithFallbackLimit(1)
 	if err != nil {
@@ -21,14 +21,14 @@ func TestOnlyHoldersStore(t *testing.T) {
 	options := controlOptions("a:1")
 	options.MaxHintBytes = 1 << 20
 	for _, c := range []struct {
-		site   string
-		ahead  uint64
-		stored bool
+		datacentre string
+		ahead      uint64
+		stored     bool
 	}{{"", 0, false}, {"", 1, true}, {"us", 1, false}} {
 		for _, m := range []core.Message{&core.Apply{Key: newKey(key), Set: set}, &core.Hint{Key: newKey(key), Owner: "n3", Set: set}} {
 			b, v := newTestShard(options, l), stableView("n1", l)
-			v.Sites = []core.Site{core.NewSite("us", stableView("u1", newLayout(t, "u1")).Layouts)}
-			v.Peers = append(v.Peers, core.Peer{ID: "u1", Site: c.site, Status: core.Alive})
+			v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", stableView("u1", newLayout(t, "u1")).Layouts)}
+			v.Peers = append(v.Peers, core.Peer{ID: "u1", HomeID: c.datacentre, Status: core.Alive})
 			b.SetView(b.now, v, &b.out)
 			e := b.request("u1", key, m)
 			e.Stamp.Layout.Number += c.ahead
@@ -41,7 +41,7 @@ func TestOnlyHoldersStore(t *testing.T) {
 	}
 }
 
-// A node knows the holders in a site with a limit only if it reaches a majority there, which has allowed no later layout.
+// A node knows the holders in a datacentre with a limit only if it reaches a majority there, which has allowed no later layout.
 func TestKnowsHolders(t *testing.T) {
 	limited, err := newLayout(t, "u1", "u2", "u3", "u4").WithFallbackLimit(1)
 	if err != nil {
@@ -55,15 +55,15 @@ func TestKnowsHolders(t *testing.T) {
 		for i := range c.dead {
 			inside.Peers[i].Status, outside.Peers[i].Status = core.Dead, core.Dead
 		}
-		site, plan := core.NewSite("us", inside.Layouts), limited.Name()
+		dc, plan := core.NewDatacentre("us", inside.Layouts), limited.Name()
 		if c.superseded {
 			plan.Number++
 		}
-		site.Decisions = site.Decisions.WithPlan(plan)
+		dc.Decisions = dc.Decisions.WithPlan(plan)
 		inside.Superseded = c.superseded
-		outside.Sites, outside.Layouts = []core.Site{site}, stableView("e1", newLayout(t, "e1")).Layouts
+		outside.OtherDatacentres, outside.Layouts = []core.Datacentre{dc}, stableView("e1", newLayout(t, "e1")).Layouts
 		if inside.KnowsHolders() != c.want || outside.KnowsHolders() != c.want {
-			t.Errorf("%+v: %v in the site, and %v in another one", c, inside.KnowsHolders(), outside.KnowsHolders())
+			t.Errorf("%+v: %v in the datacentre, and %v in another one", c, inside.KnowsHolders(), outside.KnowsHolders())
 		}
 	}
 }

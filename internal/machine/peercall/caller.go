@@ -141,7 +141,7 @@ func (t *unreported) addSuccess(generation uint32) {
 // Refused ends a call that the peer has refused. That is neither a success nor a failure.
 func (c *Caller) Refused(call *Call) { call.pending = false }
 
-// RefusedBy is Refused for the answer e. If a peer of this site has newer layouts, it reports that to Control.
+// RefusedBy is Refused for the answer e. If a peer of this datacentre has newer layouts, it reports that to Control.
 func (c *Caller) RefusedBy(call *Call, e *core.Envelope, out *core.Out) {
 	c.Refused(call)
 	if c.view.Stamp().Older(e.Stamp) && !c.view.IsForeign(e.From) {

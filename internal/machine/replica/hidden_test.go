@@ -35,8 +35,8 @@ func hiddenScenarios() []coretest.Scenario {
 	}
 }
 
-// twoSites returns two owners that have agreed on core.FormatRounds. US has a due index.
-func twoSites(t *testing.T) (us, eu *owner) {
+// twoDatacentres returns two owners that have agreed on core.FormatRounds. US has a due index.
+func twoDatacentres(t *testing.T) (us, eu *owner) {
 	t.Helper()
 	us, eu = twoOwners(t)
 	us.hides, eu.hides = true, true
@@ -51,10 +51,10 @@ func (o *owner) at(wall int64) *owner {
 	return o
 }
 
-// extendedSet returns two sites with a set that expires at 100. Only EU knows that it lasts until 9000.
+// extendedSet returns two datacentres with a set that expires at 100. Only EU knows that it lasts until 9000.
 func extendedSet(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoSites(t)
+	us, eu = twoDatacentres(t)
 	us.sadd("tea")
 	us.sadd("milk")
 	us.expire(100)
@@ -63,10 +63,10 @@ func extendedSet(t *testing.T) (us, eu *owner) {
 	return us, eu
 }
 
-// twoLives returns two sites that have each begun a set, and have not heard of each other.
+// twoLives returns two datacentres that have each begun a set, and have not heard of each other.
 func twoLives(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoSites(t)
+	us, eu = twoDatacentres(t)
 	us.sadd("tea")
 	us.expire(100)
 	eu.at(50).sadd("jam")
@@ -90,10 +90,10 @@ func addedBeforeExpiry(t *testing.T) string {
 	return eu.differs(300, "jam milk tea until 9000")
 }
 
-// extendedCounter returns two sites after US has added 1 to a hidden 150.
+// extendedCounter returns two datacentres after US has added 1 to a hidden 150.
 func extendedCounter(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoSites(t)
+	us, eu = twoDatacentres(t)
 	us.change(types.Value, types.Change{Action: types.Add, Number: 150})
 	us.expire(100)
 	us.exchange(eu)
@@ -110,7 +110,7 @@ func hiddenCount(t *testing.T) string {
 
 // US counts, hears of a concurrent put that expires earlier, and adds to that.
 func shareForEachLife(t *testing.T) string {
-	us, eu := twoSites(t)
+	us, eu := twoDatacentres(t)
 	us.incr()
 	us.expire(9000)
 	eu.at(50).set("5", 100)
@@ -145,7 +145,7 @@ func twentyLives(t *testing.T) string {
 
 // US deletes EU's share, and counts in windows. The share of the fifth window records the delete, and is evicted.
 func hiddenDelete(t *testing.T) string {
-	us, eu := twoSites(t)
+	us, eu := twoDatacentres(t)
 	add := func(o *owner, field string, n int64) {
 		o.change(types.Map, types.Change{Action: types.Add, Field: []byte(field), Number: n})
 	}
@@ -196,7 +196,7 @@ func emptiedLife(t *testing.T) string {
 }
 
 func staggeredWindows(t *testing.T) string {
-	us, eu := twoSites(t)
+	us, eu := twoDatacentres(t)
 	for i := range int64(6) {
 		o := []*owner{us, eu}[i%2]
 		o.at(10 + 50*i).incr()
@@ -228,7 +228,7 @@ func lifeAfterDelete(t *testing.T) string {
 
 // A rate limiter begins a window at one node, and sets its TTL at another one, whose clock is a little behind.
 func slowClockExtends(t *testing.T) string {
-	us, eu := twoSites(t)
+	us, eu := twoDatacentres(t)
 	us.incr()
 	us.expire(100)
 	us.at(100).incr()
@@ -239,7 +239,7 @@ func slowClockExtends(t *testing.T) string {
 
 // EU begins a set by a clock that is far ahead. It expires by the right clock of US, and then US begins the set again.
 func bornInTheFuture(t *testing.T) string {
-	us, eu := twoSites(t)
+	us, eu := twoDatacentres(t)
 	eu.at(int64(10 * time.Hour)).sadd("tea")
 	us.exchange(eu)
 	us.expire(100)
@@ -266,7 +266,7 @@ func TestOlderLifeHides(t *testing.T) {
 }
 
 func TestLargeKeyEvicts(t *testing.T) {
-	us, _ := twoSites(t)
+	us, _ := twoDatacentres(t)
 	for i := range int64(3) {
 		us.at(100*i).change(types.Map, types.Change{Action: types.Put, Field: []byte{'a' + byte(i)}, Value: make([]byte, 12<<20)})
 		us.expire(100*i + 50)

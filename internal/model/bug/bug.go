@@ -78,7 +78,7 @@ const (
 	ReleaseEarly Bug = "release-early"
 	// ReleasesInMinority: rounds leave released members out, although a majority may have made them holders again.
 	ReleasesInMinority Bug = "releases-in-minority"
-	// ReleaseUnaware: a member of another site takes part in a round although the leader has another layout of that site.
+	// ReleaseUnaware: a member of another datacentre takes part in a round although the leader has another layout of that datacentre.
 	ReleaseUnaware Bug = "release-unaware"
 	// PruneBesideLostShare: clock entries are removed although the owners have different shares of ended actors.
 	PruneBesideLostShare Bug = "prune-beside-lost-share"
@@ -313,7 +313,7 @@ const (
 	MixDecisions Bug = "mix-decisions"
 	// RemoveKnownDisks: the removal of a datacentre concerns only those of its disks that the others know.
 	RemoveKnownDisks Bug = "remove-known-disks"
-	// ReuseSites: a datacentre that is added again is the same site as before its removal.
+	// ReuseSites: a datacentre that is added again has the same ID as before its removal.
 	ReuseSites Bug = "reuse-sites"
 	// RemovalsEnd: what a datacentre has removed returns when the datacentre is removed itself.
 	RemovalsEnd Bug = "removals-end"
@@ -335,7 +335,7 @@ const (
 	OverwriteReplaced Bug = "overwrite-replaced"
 	// ShowFirstVersion: a get does not wait for the second version of an overwrite.
 	ShowFirstVersion Bug = "show-first-version"
-	// RefuseForeignResult: the result of a forwarded write counts as refused if it has an unknown layout of another site.
+	// RefuseForeignResult: the result of a forwarded write counts as refused if it has an unknown layout of another datacentre.
 	RefuseForeignResult Bug = "refuse-foreign-result"
 	// ForgetCounts: a delete or put of a counter does not keep which amounts it has replaced.
 	ForgetCounts Bug = "forget-counts"
@@ -403,9 +403,9 @@ const (
 	UnfilledSource Bug = "unfilled-source"
 	// SkipUnfilled: a pull without enough filled sources leaves out the other owners.
 	SkipUnfilled Bug = "skip-unfilled"
-	// SkipOtherSite: a pull without enough filled sources leaves out the other sites.
+	// SkipOtherSite: a pull without enough filled sources leaves out the other datacentres.
 	SkipOtherSite Bug = "skip-other-site"
-	// ReadEmptySite: a sloppy read that no filled owner has answered does not ask another site.
+	// ReadEmptySite: a sloppy read that no filled owner has answered does not ask another datacentre.
 	ReadEmptySite Bug = "read-empty-site"
 	// SkipNextOwners: a new disk without enough filled sources leaves out the owners in the next layout.
 	SkipNextOwners Bug = "skip-next-owners"

@@ -25,12 +25,12 @@ const (
 
 // The messages of barriers. They need FormatRounds.
 type (
-	// Barrier asks a shard to do a step, and how far it is. The source is the sender's site, and the envelope's partition is
+	// Barrier asks a shard to do a step, and how far it is. The source is the sender's datacentre, and the envelope's partition is
 	// the index of the shard. It may be repeated. Reply: BarrierReply, or Refused if the receiver knows other Members.
 	Barrier struct {
-		Target   string          // name of the site
+		Target   string          // ID of the datacentre
 		Serial   uint64          // grows with each barrier of the sender's process
-		Members  uint64          // digest of the layouts, drains and processes of both sites
+		Members  uint64          // digest of the layouts, drains and processes of both datacentres
 		Skipped  []id.Node       // dead members that take no part, sorted
 		Progress BarrierProgress // has the step to do; the rest is for the status
 	}
@@ -53,9 +53,9 @@ type BarrierProgress struct {
 	WaitsFor id.Node // one of the nodes that the step needs; empty: none is known
 }
 
-// Link is what a node knows of the replication from one site to another one. It belongs to one of the two.
+// Link is what a node knows of the replication from one datacentre to another one. It belongs to one of the two.
 type Link struct {
-	Source, Target string // names of the sites
+	Source, Target string // IDs of the datacentres
 	// Measured says that a barrier has passed since the start of this process. The target's owners then have all writes that
 	// the source has acknowledged before the Mono Through, except those stored by or for the Skipped nodes.
 	Measured bool
@@ -66,29 +66,29 @@ type Link struct {
 	Progress BarrierProgress // of the next barrier
 }
 
-// DecisionsOf returns the decisions of this or another site, or nil if the site is not known.
-func (s *ClusterStatus) DecisionsOf(site string) *decision.State {
-	if self := s.Member(s.Self); self != nil && self.Site == site {
+// DecisionsOf returns the decisions of this or another datacentre, or nil if the datacentre is not known.
+func (s *ClusterStatus) DecisionsOf(datacentreID string) *decision.State {
+	if self := s.Member(s.Self); self != nil && self.HomeID == datacentreID {
 		return &s.Decisions
 	}
-	for i := range s.Sites {
-		if s.Sites[i].Name == site {
-			return &s.Sites[i].Decisions
+	for i := range s.OtherDatacentres {
+		if s.OtherDatacentres[i].ID == datacentreID {
+			return &s.OtherDatacentres[i].Decisions
 		}
 	}
 	return nil
 }
 
-// HasStarted reports whether the node serves, or would if its site were not draining.
+// HasStarted reports whether the node serves, or would if its datacentre were not draining.
 func (s *ClusterStatus) HasStarted() bool { return s.Serving || s.Draining }
 
-// GuardedLostWithSite counts the partitions whose guarded keys would keep too few disks without this node's site.
-func (s *ClusterStatus) GuardedLostWithSite() (lost int) {
+// GuardedLostWithDatacentre counts the partitions whose guarded keys would keep too few disks without this node's datacentre.
+func (s *ClusterStatus) GuardedLostWithDatacentre() (lost int) {
 	if s.Guard == nil {
 		return 0
 	}
-	site := s.Member(s.Self).Site
-	stays := func(d decision.Disk) bool { return s.HasDisk(d) && s.Member(d.Node).Site != site }
+	homeID := s.Member(s.Self).HomeID
+	stays := func(d decision.Disk) bool { return s.HasDisk(d) && s.Member(d.Node).HomeID != homeID }
 	for p := range ring.Partition(s.Guard.Partitions()) {
 		if slices.ContainsFunc(s.Guard.Live, func(g *decision.Group) bool { return countDisks(g, p, stays) < g.Sources(p) }) {
 			lost++

@@ -14,11 +14,11 @@ type Change struct {
 	// Replicas and Quorums are the new N, R and W of a SetReplicas. Zero quorums mean majorities.
 	Replicas int
 	Quorums  ring.Quorums
-	// Copies has the N of each datacentre of a SetReplicas, instead of Replicas. It divides the cluster into sites.
+	// Copies has the N of each datacentre of a SetReplicas, instead of Replicas. It divides the cluster.
 	Copies []Copies
 	// Fallbacks is the limit of a SetFallbacks, or ring.AllFallbacks.
 	Fallbacks int
-	// Datacentre is removed as a whole by RemoveNodes, or drained by DrainSite, if it has its own copies.
+	// Datacentre is removed as a whole by RemoveNodes, or drained by DrainDatacentre, if it has its own copies.
 	Datacentre string
 	// Force removes nodes although writes may be lost, or although fewer than half of the
 	// members agree.
@@ -52,16 +52,16 @@ const (
 	CancelChange
 	// AcceptLoss lets the guarded keys of partitions that have lost too many disks go on with what is left. It needs Force.
 	AcceptLoss
-	// SetFallbacks limits the fallbacks of each partition in this node's site.
+	// SetFallbacks limits the fallbacks of each partition in this node's datacentre.
 	SetFallbacks
-	// DrainSite makes the site of a Datacentre refuse clients, and give all its writes to the other sites.
-	DrainSite
+	// DrainDatacentre makes the Datacentre refuse clients, and give all its writes to the other datacentres.
+	DrainDatacentre
 )
 
 // String returns the name of the kind, as in logs.
 func (k ChangeKind) String() string {
 	switch k {
-	case LeaveNode, DrainSite:
+	case LeaveNode, DrainDatacentre:
 		return "leave"
 	case RemoveNodes:
 		return "remove"

@@ -106,7 +106,7 @@ type RemovalPause uint8
 const (
 	NotPaused        RemovalPause = iota
 	PausedForUpgrade              // the members have not agreed on FormatRounds
-	PausedForLayout               // a layout is changing, in any site
+	PausedForLayout               // a layout is changing, in any datacentre
 )
 
 // Plus returns the sum of f and o, with the blocker that has blocked for longer, and the older overdue key.

@@ -16,8 +16,8 @@ const (
 	// FormatExpiry adds values that end, lists of keys, and writes of several siblings.
 	FormatExpiry Format = 4
 
-	// FormatSites adds clusters that are divided into sites, and compressed messages between them.
-	FormatSites Format = 5
+	// FormatDatacentres adds clusters that are divided into datacentres, and compressed messages between them.
+	FormatDatacentres Format = 5
 
 	// FormatTypes adds counters, sets and maps.
 	FormatTypes Format = 6

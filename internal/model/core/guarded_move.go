@@ -17,8 +17,8 @@ func (s *ClusterStatus) GuardedKeysMove() bool {
 		return slices.ContainsFunc(group.Layouts, func(o *ring.Layout) bool { return o.Name() == l.Name() }) &&
 			!slices.ContainsFunc(l.Members(), func(m ring.Member) bool { return s.Member(m.ID) != nil && !s.HasDisk(group.DiskOf(m.ID)) })
 	}
-	return s.Guard.IsChanging() || len(group.Layouts) != 1+len(s.Sites) || !follows(s.Layouts.Newest()) ||
-		slices.ContainsFunc(s.Sites, func(site Site) bool { return !follows(site.Layouts.Newest()) })
+	return s.Guard.IsChanging() || len(group.Layouts) != 1+len(s.OtherDatacentres) || !follows(s.Layouts.Newest()) ||
+		slices.ContainsFunc(s.OtherDatacentres, func(dc Datacentre) bool { return !follows(dc.Layouts.Newest()) })
 }
 
 // ShownPhase returns the phase that operators see. It is not PhaseDone before guarded keys have moved too.

@@ -13,23 +13,23 @@ import (
 var ErrFormerHolder = errors.New("the writes since its start are set aside too, because the layout has changed and the cluster has had a limit of fallbacks")
 
 // IsHolder reports whether a member may store keys of a partition: it is an owner or a permitted fallback in a live layout
-// of its site. Without a limit of fallbacks, or if its site is not known, every member may.
+// of its datacentre. Without a limit of fallbacks, or if its datacentre is not known, every member may.
 func (v *View) IsHolder(n id.Node, p ring.Partition) bool {
 	live := v.Layouts.Live
 	if v.IsForeign(n) {
 		peer, _ := v.Peer(n)
-		site := v.FindSite(peer.Site)
-		if site == nil {
+		dc := v.FindDatacentre(peer.HomeID)
+		if dc == nil {
 			return true
 		}
-		live = site.Layouts.Live
+		live = dc.Layouts.Live
 	}
 	return len(live) == 0 || slices.ContainsFunc(live, func(l *ring.Layout) bool { return l.IsHolder(n, p) })
 }
 
-// LimitsFallbacks reports whether a live layout of any site limits fallbacks.
+// LimitsFallbacks reports whether a live layout of any datacentre limits fallbacks.
 func (v *View) LimitsFallbacks() bool {
-	return v.Layouts.limitsFallbacks() || slices.ContainsFunc(v.Sites, func(s Site) bool { return s.Layouts.limitsFallbacks() })
+	return v.Layouts.limitsFallbacks() || slices.ContainsFunc(v.OtherDatacentres, func(s Datacentre) bool { return s.Layouts.limitsFallbacks() })
 }
 
 func (l LayoutState) limitsFallbacks() bool {
@@ -37,10 +37,10 @@ func (l LayoutState) limitsFallbacks() bool {
 }
 
 // KnowsHolders reports whether this node would hear of a layout with other holders. Each layout needs the votes of a
-// majority of its site. So in each site with a limit, a majority must be alive, and must not have allowed a later layout.
+// majority of its datacentre. So in each datacentre with a limit, a majority must be alive, and must not have allowed a later layout.
 func (v *View) KnowsHolders() bool {
-	for i := range v.Sites {
-		s := &v.Sites[i]
+	for i := range v.OtherDatacentres {
+		s := &v.OtherDatacentres[i]
 		if !v.knowsHoldersIn(s.Layouts, s.Decisions.HasReplaced(s.Layouts.Stamp().Layout)) {
 			return false
 		}

@@ -72,7 +72,7 @@ type Member struct {
 	Addr        string
 	Zone        string
 	Datacentre  string
-	Site        string // the name of the site whose layouts it uses, see decision.Site; empty: the first one, or the cluster is not divided
+	HomeID      string // the ID of the datacentre whose layouts it uses, see decision.Datacentre; empty: the first one, or the cluster is not divided
 	Weight      uint32
 	Instance    uint64 // random number of the data directory: a new one means an empty disk
 	Start       uint64 // random number of the process
@@ -166,10 +166,10 @@ type GossipState struct {
 	// Voted is the highest Envelope.Voted of the receiver that the sender knows; 0: none.
 	Voted   uint64
 	Members []Member // the sender's record, and some others
-	// Site is the site that Layouts and Decisions are about. Usually it is the sender's.
-	Site string
-	// Sites says what the sender knows of the sites to which it does not belong.
-	Sites []SiteVersion
+	// DatacentreID is the datacentre that Layouts and Decisions are about, usually the sender's. On the wire it is "site".
+	DatacentreID string
+	// Datacentres says what the sender knows of the datacentres to which it does not belong.
+	Datacentres []DatacentreVersion
 	// Layouts is set unless the sender knows that the receiver has them.
 	Layouts LayoutState
 	Digest  Digest
@@ -188,9 +188,9 @@ type GossipState struct {
 	Wall int64
 }
 
-// SiteVersion says how much a node knows of a site.
-type SiteVersion struct {
-	Name    string
+// DatacentreVersion says how much a node knows of a datacentre.
+type DatacentreVersion struct {
+	ID      string
 	Stamp   Stamp  // of its newest layouts
 	Decided uint64 // number of its newest decision
 }
@@ -227,12 +227,12 @@ type RecordVersion struct {
 
 // View is an immutable snapshot of the cluster. Control creates it and sends it to the shards.
 type View struct {
-	Self    id.Node
-	Cluster uint64
-	Site    string      // see Member.Site
-	Layouts LayoutState // of this site
-	Sites   []Site      // the other ones, sorted by name
-	Peers   []Peer      // the other members, sorted by ID
+	Self             id.Node
+	Cluster          uint64
+	HomeID           string       // see Member.HomeID
+	Layouts          LayoutState  // of this datacentre
+	OtherDatacentres []Datacentre // the other ones, sorted by ID
+	Peers            []Peer       // the other members, sorted by ID
 	// Budget limits the background work; nil: there is no limit.
 	Budget *Budget
 	// Space limits what the shards may store; nil: disk space is not measured.
@@ -260,18 +260,18 @@ type View struct {
 	Indexed uint64
 	// Removed has the instances that no longer belong to the cluster, sorted.
 	Removed []uint64
-	// MembersOnly is set if a whole site was removed. Nobody knows all of its disks, so shards serve only the disks of
+	// MembersOnly is set if a whole datacentre was removed. Nobody knows all of its disks, so shards serve only the disks of
 	// members (scenario removed-stranger).
 	MembersOnly bool
 	// Gone has the members of the live layouts that were removed from the cluster.
 	Gone []id.Node
-	// Superseded is set if the voters of this site have allowed a layout that this node does not have yet.
+	// Superseded is set if the voters of this datacentre have allowed a layout that this node does not have yet.
 	Superseded bool
 	// Leaving is set if this node must not store anything new, because it leaves the cluster.
 	Leaving bool
 	// Shutdown is the phase of this node's orderly stop.
 	Shutdown Shutdown
-	// Drain is the durable decision.State.Drain of this site. Unless it is 0, the shards refuse clients.
+	// Drain is the durable decision.State.Drain of this datacentre. Unless it is 0, the shards refuse clients.
 	Drain uint64
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
 	// are filled then.
@@ -294,7 +294,7 @@ type View struct {
 type Peer struct {
 	ID       id.Node
 	Addr     string
-	Site     string
+	HomeID   string
 	Instance uint64
 	Acceptor uint64 // see Member.Acceptor; 0: not known
 	Start    uint64
@@ -374,14 +374,14 @@ type ClusterStatus struct {
 	Cluster uint64
 	Members []MemberStatus // sorted by ID, this node included
 	Layouts LayoutState
-	// Sites are the other sites of a divided cluster.
-	Sites []Site
+	// OtherDatacentres are the other datacentres of a divided cluster.
+	OtherDatacentres []Datacentre
 	// Links has the replication to and from each of them. Mono is the time from which its lag follows.
 	Links []Link
 	Mono  time.Duration
 	// Decisions are what operators have decided.
 	Decisions decision.State
-	// Guard is the newest one of all sites, or nil.
+	// Guard is the newest one of all datacentres, or nil.
 	Guard *decision.Guard
 	// ExpelledBy is a member that has removed this node by force, because it was lost.
 	ExpelledBy id.Node
@@ -406,7 +406,7 @@ type ClusterStatus struct {
 	Serving   bool
 	WaitsFor  string
 	DiskHangs bool // this node's disk does not answer; the runtime sets it, because the disk may block Control
-	Draining  bool // the node does not serve only because its site leaves the cluster
+	Draining  bool // the node does not serve only because its datacentre leaves the cluster
 	// Reachable counts the other members that have answered this node recently. Isolated
 	// reports whether there are other members and none of them is reachable.
 	Reachable int

@@ -99,14 +99,14 @@ type (
 	// a Hint for a key.
 	Hinted struct{}
 
-	// Relay gives a sibling set to an owner in another site. The receiver merges it, and passes it on to the other
+	// Relay gives a sibling set to an owner in another datacentre. The receiver merges it, and passes it on to the other
 	// owners there. It may be repeated. Reply: Relayed.
 	Relay struct {
 		Key   Key
 		Set   version.Siblings
 		Whole uint64 // as in Apply
 	}
-	// Relayed says that each owner in the receiver's site durably has the set of a Relay, or that the receiver has
+	// Relayed says that each owner in the receiver's datacentre durably has the set of a Relay, or that the receiver has
 	// a durable marker for it.
 	Relayed struct{}
 

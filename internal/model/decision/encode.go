@@ -16,7 +16,7 @@ import (
 
 // The encoding of a State, in messages and on disk. It begins with formatVersion. Numbers
 // are unsigned varints, and lists and strings follow their length. The Format is only there if it is
-// not 0, the sites only if there is a home, and the removed sites only if there are any. So nodes that do not know
+// not 0, the datacentres only if there is a home, and the removed datacentres only if there are any. So nodes that do not know
 // them can read all other states.
 const formatVersion = 1
 
@@ -30,9 +30,9 @@ const fallbacksVersion = 3
 const drainVersion = 4
 
 const (
-	// MaxSites is the number of sites that a site can divide off, and of removed ones that are remembered.
-	MaxSites = 64
-	// maxNameBytes limits the name of a datacentre or site, as in member records.
+	// MaxDatacentres is the number of datacentres that a datacentre can divide off, and of removed ones that are remembered.
+	MaxDatacentres = 64
+	// maxNameBytes limits the name or ID of a datacentre, as in member records.
 	maxNameBytes = 64
 )
 
@@ -66,16 +66,16 @@ func (s *State) AppendBinary(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(s.Format))
 	}
 	if s.Home != "" { // the format is above 0 then
-		b = appendList(appendString(b, s.Home), s.Sites, appendSite)
-		if len(s.RemovedSites) > 0 {
-			b = appendList(b, s.RemovedSites, func(b []byte, r RemovedSite) []byte { return appendString(appendString(b, r.Name), r.Datacentre) })
+		b = appendList(appendString(b, s.Home), s.Datacentres, appendDatacentre)
+		if len(s.RemovedDatacentres) > 0 {
+			b = appendList(b, s.RemovedDatacentres, func(b []byte, r RemovedDatacentre) []byte { return appendString(appendString(b, r.ID), r.Name) })
 		}
 	}
 	return b
 }
 
-func appendSite(b []byte, s Site) []byte {
-	b = appendNumbers(appendString(b, s.Datacentre), s.Replicas, s.Quorums.R, s.Quorums.W)
+func appendDatacentre(b []byte, s Datacentre) []byte {
+	b = appendNumbers(appendString(b, s.Name), s.Replicas, s.Quorums.R, s.Quorums.W)
 	return appendName(appendList(b, s.Founders, appendDisk), s.Layout)
 }
 
@@ -155,7 +155,7 @@ func (d *decoder) version() {
 	}
 }
 
-// text reads the name of a datacentre or site, or nothing.
+// text reads the name or ID of a datacentre, or nothing.
 func (d *decoder) text() string {
 	s := string(d.Bytes(maxNameBytes))
 	if !utf8.ValidString(s) {
@@ -241,14 +241,14 @@ func (d *decoder) state() State {
 		if s.Home = d.text(); s.Home == "" {
 			d.Failf("the home site has no datacentre")
 		}
-		s.Sites = list(d, MaxSites, d.site)
+		s.Datacentres = list(d, MaxDatacentres, d.datacentre)
 	}
 	if d.Len() > 0 {
-		if s.RemovedSites = list(d, MaxSites, func() RemovedSite { return RemovedSite{d.text(), d.text()} }); s.RemovedSites == nil {
+		if s.RemovedDatacentres = list(d, MaxDatacentres, func() RemovedDatacentre { return RemovedDatacentre{d.text(), d.text()} }); s.RemovedDatacentres == nil {
 			d.Failf("the list of removed sites is empty")
 		}
 	}
-	if d.Err() == nil && !slices.IsSortedFunc(s.Sites, func(a, b Site) int { return cmp.Compare(a.Datacentre, b.Datacentre) }) {
+	if d.Err() == nil && !slices.IsSortedFunc(s.Datacentres, func(a, b Datacentre) int { return cmp.Compare(a.Name, b.Name) }) {
 		d.Failf("the sites are not sorted")
 	}
 	if d.Err() == nil && !slices.IsSortedFunc(s.Voters, compareNodes) {
@@ -263,12 +263,12 @@ func (d *decoder) state() State {
 	return s
 }
 
-func (d *decoder) site() Site {
-	s := Site{Datacentre: d.text(), Replicas: int(d.Uvarint(ring.MaxReplicas))}
+func (d *decoder) datacentre() Datacentre {
+	s := Datacentre{Name: d.text(), Replicas: int(d.Uvarint(ring.MaxReplicas))}
 	s.Quorums = ring.Quorums{R: int(d.Uvarint(uint64(s.Replicas))), W: int(d.Uvarint(uint64(s.Replicas)))}
 	s.Founders = list(d, id.MaxMembers, d.disk)
 	s.Layout = d.name()
-	if d.Err() == nil && (s.Datacentre == "" || s.Replicas == 0 || s.Quorums.R == 0 || s.Quorums.W == 0) {
+	if d.Err() == nil && (s.Name == "" || s.Replicas == 0 || s.Quorums.R == 0 || s.Quorums.W == 0) {
 		d.Failf("a site has no datacentre, replicas or quorums")
 	}
 	if d.Err() == nil && !slices.IsSortedFunc(s.Founders, compareNodes) {

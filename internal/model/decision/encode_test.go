@@ -33,14 +33,14 @@ func genState(t *rapid.T) State {
 	if s.Format != 0 && rapid.Bool().Draw(t, "divided") {
 		s.Home = "eu"
 		for _, name := range rapid.SliceOfDistinct(rapid.SampledFrom([]string{"ap", "sa", "us"}), rapid.ID).Draw(t, "sites") {
-			site := Site{Datacentre: name, Replicas: 3, Quorums: ring.Majority(3)}
+			dc := Datacentre{Name: name, Replicas: 3, Quorums: ring.Majority(3)}
 			if rapid.Bool().Draw(t, "founded") {
-				site.Founders, site.Layout = []Disk{genDisk(t)}, s.Moved
+				dc.Founders, dc.Layout = []Disk{genDisk(t)}, s.Moved
 			}
-			s = s.WithSite(site)
+			s = s.WithDatacentre(dc)
 		}
-		for _, name := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"", "0a", "0b"}), 0, 3, rapid.ID).Draw(t, "removed sites") {
-			s = s.WithRemovedSite(RemovedSite{name, "eu"})
+		for _, name := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"", "0a", "0b"}), 0, 3, rapid.ID).Draw(t, "removed datacentres") {
+			s = s.WithRemovedDatacentre(RemovedDatacentre{name, "eu"})
 		}
 	}
 	if len(s.Voters) == 0 {
@@ -64,9 +64,9 @@ func TestEncoding(t *testing.T) {
 		complete := map[int]bool{} // the states without the last parts
 		if s.Format != 0 {
 			known := s
-			known.RemovedSites = nil
+			known.RemovedDatacentres = nil
 			complete[len(b)-len(s.AppendBinary(nil))+len(known.AppendBinary(nil))] = true
-			known.Home, known.Sites = "", nil
+			known.Home, known.Datacentres = "", nil
 			complete[len(b)-len(s.AppendBinary(nil))+len(known.AppendBinary(nil))] = true
 			known.Format = 0
 			complete[len(b)-len(s.AppendBinary(nil))+len(known.AppendBinary(nil))] = true
@@ -108,8 +108,8 @@ func TestInvalidEncodings(t *testing.T) {
 		"too many replicas":        func(s *State) { s.Replicas = ring.MaxReplicas + 1 },
 		"more answers than copies": func(s *State) { s.Replicas, s.Quorums = 3, ring.Quorums{R: 4, W: 1} },
 		"too many removed disks":   func(s *State) { s.Removed = make([]Removal, MaxRemoved+1) },
-		"too many removed sites": func(s *State) {
-			s.Format, s.Home, s.RemovedSites = 5, "eu", make([]RemovedSite, MaxSites+1)
+		"too many removed datacentres": func(s *State) {
+			s.Format, s.Home, s.RemovedDatacentres = 5, "eu", make([]RemovedDatacentre, MaxDatacentres+1)
 		},
 	} {
 		s := valid
@@ -142,8 +142,8 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add(s.AppendBinary(nil))
 	s.Format, s.Home = 5, "eu"
-	s = s.WithSite(Site{Datacentre: "us", Replicas: 3, Quorums: ring.Majority(3), Founders: []Disk{{"b", 2}}})
-	s = s.WithRemovedSite(RemovedSite{"0a", "ap"})
+	s = s.WithDatacentre(Datacentre{Name: "us", Replicas: 3, Quorums: ring.Majority(3), Founders: []Disk{{"b", 2}}})
+	s = s.WithRemovedDatacentre(RemovedDatacentre{"0a", "ap"})
 	f.Add(s.AppendBinary(nil))
 	f.Add((&Votes{Number: 1, Promised: Ballot{9, 2}, Value: s}).AppendBinary(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -31,7 +31,7 @@ type Guard struct {
 
 // Group has the owners of all partitions, each with one disk. It is immutable.
 type Group struct {
-	Layouts []*ring.Layout // one for each site
+	Layouts []*ring.Layout // one for each datacentre
 	Disks   []Disk         // of their members, sorted by node; see core.Member.Acceptor
 
 	owners [][]Disk // by partition
@@ -164,7 +164,7 @@ func (d *decoder) guard() *Guard {
 }
 
 func (d *decoder) group() *Group {
-	layouts := list(d, MaxSites+1, func() *ring.Layout {
+	layouts := list(d, MaxDatacentres+1, func() *ring.Layout {
 		l, err := ring.DecodeLayout(d.Bytes(id.MaxMessageBytes))
 		d.Check(err)
 		return l

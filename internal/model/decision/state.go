@@ -36,16 +36,16 @@ type State struct {
 	// Format is the oldest core.Format that a member may read. Nodes with older programs are
 	// refused. 0: any. It only grows.
 	Format uint32
-	// Home is the datacentre of this site, if the cluster is divided into sites; empty: it is not.
+	// Home is the name of this datacentre, if the cluster is divided; empty: it is not.
 	Home string
-	// Drain is the number of the decision since which this site refuses clients, to leave the cluster; 0: it stays.
+	// Drain is the number of the decision since which this datacentre refuses clients, to leave the cluster; 0: it stays.
 	Drain uint64
-	// Sites are the sites that this one has divided off or will, sorted by datacentre.
-	Sites []Site
-	// RemovedSites are the sites that were removed whole, the oldest first. All disks of their members are removed with
-	// them, also those that no other site knows.
-	RemovedSites []RemovedSite
-	// Guard says who votes on guarded keys; nil: there were none yet. Only the first site decides on it.
+	// Datacentres are the datacentres that this one has divided off or will, sorted by name.
+	Datacentres []Datacentre
+	// RemovedDatacentres are the datacentres that were removed whole, the oldest first. All disks of their members are removed with
+	// them, also those that no other datacentre knows.
+	RemovedDatacentres []RemovedDatacentre
+	// Guard says who votes on guarded keys; nil: there were none yet. Only the first datacentre decides on it.
 	Guard *Guard
 }
 
@@ -61,15 +61,15 @@ func (f Fallbacks) WithLimit(limit int) Fallbacks {
 	return Fallbacks{Limit: limit, EverLimited: f.EverLimited || limit != ring.AllFallbacks}
 }
 
-// RemovedSite is a site that no longer belongs to the cluster.
-type RemovedSite struct{ Name, Datacentre string }
+// RemovedDatacentre is a datacentre that no longer belongs to the cluster.
+type RemovedDatacentre struct{ ID, Name string }
 
-// Site is a datacentre with its own copies of each key. Its members have their own layouts and decisions.
-type Site struct {
-	Datacentre string
-	Replicas   int
-	Quorums    ring.Quorums
-	// Founders are its first members, sorted by node. Layout is the layout of the home site from which theirs
+// Datacentre has its own copies of each key. Its members have their own layouts and decisions.
+type Datacentre struct {
+	Name     string
+	Replicas int
+	Quorums  ring.Quorums
+	// Founders are its first members, sorted by node. Layout is the layout of the home datacentre from which theirs
 	// follows. Both are empty until the datacentre has enough nodes.
 	Founders []Disk
 	Layout   ring.Name
@@ -105,69 +105,69 @@ type Stop struct {
 	Until int64   // in nanoseconds since the Unix epoch; after that the node must ask again
 }
 
-// Name returns the name of a founded site. Each has another one, also if the same datacentre is added again after
-// its removal. The first site is older than all others, and its name is empty. A site that founds another one has the
-// name that sorts first.
-func (s *Site) Name() string {
+// ID returns the ID of a founded datacentre. Each has another one, also if the same datacentre is added again after
+// its removal. The first datacentre is older than all others, and its ID is empty. A datacentre that founds another one has the
+// ID that sorts first.
+func (dc *Datacentre) ID() string {
 	if bug.On(bug.ReuseSites) {
-		return s.Datacentre
+		return dc.Name
 	}
-	return fmt.Sprintf("%016x%016x", s.Layout.Number, xxhash.Sum64(appendSite(nil, *s)))
+	return fmt.Sprintf("%016x%016x", dc.Layout.Number, xxhash.Sum64(appendDatacentre(nil, *dc)))
 }
 
-func (s *Site) equal(o *Site) bool {
-	return s.Datacentre == o.Datacentre && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Layout == o.Layout &&
+func (s *Datacentre) equal(o *Datacentre) bool {
+	return s.Name == o.Name && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Layout == o.Layout &&
 		slices.Equal(s.Founders, o.Founders)
 }
 
-// FindSite returns the site of a datacentre.
-func (s *State) FindSite(datacentre string) (Site, bool) {
-	i, ok := slices.BinarySearchFunc(s.Sites, datacentre, func(s Site, name string) int { return cmp.Compare(s.Datacentre, name) })
+// DatacentreNamed returns the datacentre with this name.
+func (s *State) DatacentreNamed(datacentre string) (Datacentre, bool) {
+	i, ok := slices.BinarySearchFunc(s.Datacentres, datacentre, func(s Datacentre, name string) int { return cmp.Compare(s.Name, name) })
 	if !ok {
-		return Site{}, false
+		return Datacentre{}, false
 	}
-	return s.Sites[i], true
+	return s.Datacentres[i], true
 }
 
-// WithoutSite returns the state without the site of a datacentre.
-func (s State) WithoutSite(datacentre string) State {
-	s.Sites = slices.DeleteFunc(slices.Clone(s.Sites), func(o Site) bool { return o.Datacentre == datacentre })
-	if len(s.Sites) == 0 {
-		s.Sites = nil
+// WithoutDatacentre returns the state without the datacentre with this name.
+func (s State) WithoutDatacentre(datacentre string) State {
+	s.Datacentres = slices.DeleteFunc(slices.Clone(s.Datacentres), func(o Datacentre) bool { return o.Name == datacentre })
+	if len(s.Datacentres) == 0 {
+		s.Datacentres = nil
 	}
 	return s
 }
 
-// WithSite returns the state with a site. An earlier entry of its datacentre is replaced.
-func (s State) WithSite(site Site) State {
-	s = s.WithoutSite(site.Datacentre)
-	i, _ := slices.BinarySearchFunc(s.Sites, site.Datacentre, func(s Site, name string) int { return cmp.Compare(s.Datacentre, name) })
-	s.Sites = slices.Insert(s.Sites, i, site)
+// WithDatacentre returns the state with a datacentre. An earlier entry with its name is replaced.
+func (s State) WithDatacentre(dc Datacentre) State {
+	s = s.WithoutDatacentre(dc.Name)
+	i, _ := slices.BinarySearchFunc(s.Datacentres, dc.Name, func(s Datacentre, name string) int { return cmp.Compare(s.Name, name) })
+	s.Datacentres = slices.Insert(s.Datacentres, i, dc)
 	return s
 }
 
-// FindRemovedSite returns a site that was removed whole.
-func (s *State) FindRemovedSite(name string) (RemovedSite, bool) {
-	i := slices.IndexFunc(s.RemovedSites, func(r RemovedSite) bool { return r.Name == name })
+// FindRemovedDatacentre returns a datacentre that was removed whole.
+func (s *State) FindRemovedDatacentre(datacentreID string) (RemovedDatacentre, bool) {
+	i := slices.IndexFunc(s.RemovedDatacentres, func(r RemovedDatacentre) bool { return r.ID == datacentreID })
 	if i < 0 {
-		return RemovedSite{}, false
+		return RemovedDatacentre{}, false
 	}
-	return s.RemovedSites[i], true
+	return s.RemovedDatacentres[i], true
 }
 
-// HasRemovedSite reports whether a site was removed whole.
-func (s *State) HasRemovedSite(name string) bool {
-	_, removed := s.FindRemovedSite(name)
+// HasRemovedDatacentre reports whether a datacentre was removed whole.
+func (s *State) HasRemovedDatacentre(datacentreID string) bool {
+	_, removed := s.FindRemovedDatacentre(datacentreID)
 	return removed
 }
 
-// WithRemovedSite returns the state in which a site is removed whole.
-func (s State) WithRemovedSite(r RemovedSite) State {
-	if s.HasRemovedSite(r.Name) {
+// WithRemovedDatacentre returns the state in which a datacentre is removed whole.
+func (s State) WithRemovedDatacentre(r RemovedDatacentre) State {
+	if s.HasRemovedDatacentre(r.ID) {
 		return s
 	}
-	first := max(0, len(s.RemovedSites)+1-MaxSites)
-	s.RemovedSites = append(slices.Clone(s.RemovedSites[first:]), r)
+	first := max(0, len(s.RemovedDatacentres)+1-MaxDatacentres)
+	s.RemovedDatacentres = append(slices.Clone(s.RemovedDatacentres[first:]), r)
 	return s
 }
 
@@ -176,8 +176,8 @@ func (s State) WithRemovalsOf(o *State) State {
 	for _, r := range o.Removed {
 		s = s.WithRemoved(r)
 	}
-	for _, r := range o.RemovedSites {
-		s = s.WithRemovedSite(r)
+	for _, r := range o.RemovedDatacentres {
+		s = s.WithRemovedDatacentre(r)
 	}
 	return s
 }
@@ -320,7 +320,7 @@ func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas
 func (s *State) Equal(o *State) bool {
 	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
 		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home && s.Drain == o.Drain &&
-		slices.EqualFunc(s.Sites, o.Sites, func(a, b Site) bool { return a.equal(&b) }) &&
-		slices.Equal(s.RemovedSites, o.RemovedSites) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
+		slices.EqualFunc(s.Datacentres, o.Datacentres, func(a, b Datacentre) bool { return a.equal(&b) }) &&
+		slices.Equal(s.RemovedDatacentres, o.RemovedDatacentres) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
 		slices.Equal(s.Voters, o.Voters) && slices.Equal(s.Leaving, o.Leaving) && slices.Equal(s.Removed, o.Removed)
 }

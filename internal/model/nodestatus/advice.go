@@ -32,7 +32,7 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 	var dead []id.Node
 	var names []string
 	for i := range st.Members {
-		if m := &st.Members[i]; m.Status == core.Dead && m.State != core.Left && m.Site == self.Site {
+		if m := &st.Members[i]; m.Status == core.Dead && m.State != core.Left && m.HomeID == self.HomeID {
 			dead, names = append(dead, m.ID), append(names, string(m.ID))
 		}
 	}
@@ -43,8 +43,8 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 	case canDecide(st, dead) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead, Force: true}):
 		a.Remove, a.Force = names, true
 	}
-	for i := range st.Sites {
-		name := st.Sites[i].Datacentre()
+	for i := range st.OtherDatacentres {
+		name := st.OtherDatacentres[i].Name()
 		if name != "" && canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Datacentre: name, Force: true}) {
 			a.RemoveDatacentres = append(a.RemoveDatacentres, name)
 		}

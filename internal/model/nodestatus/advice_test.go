@@ -22,15 +22,15 @@ func twoDatacentres(t *testing.T) *core.ClusterStatus {
 		}
 		return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
 	}
-	us := core.NewSite("us", layoutOf(ring.Member{ID: "n2", Weight: 1}, ring.Member{ID: "n3", Weight: 1}))
+	us := core.NewDatacentre("us", layoutOf(ring.Member{ID: "n2", Weight: 1}, ring.Member{ID: "n3", Weight: 1}))
 	us.Decisions.Home = "us"
 	return &core.ClusterStatus{
 		Self: "n1", Serving: true, Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "eu"},
-		Sites: []core.Site{us}, Mono: time.Hour, Links: []core.Link{{Source: "us", Measured: true}, {Target: "us", Measured: true}},
+		OtherDatacentres: []core.Datacentre{us}, Mono: time.Hour, Links: []core.Link{{Source: "us", Measured: true}, {Target: "us", Measured: true}},
 		Members: []core.MemberStatus{
 			{Member: core.Member{ID: "n1", Datacentre: "eu", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n2", Datacentre: "us", Site: "us", State: core.Active}, Status: core.Dead},
-			{Member: core.Member{ID: "n3", Datacentre: "us", Site: "us", State: core.Active}, Status: core.Dead},
+			{Member: core.Member{ID: "n2", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},
+			{Member: core.Member{ID: "n3", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},
 		},
 	}
 }
@@ -50,7 +50,7 @@ func TestNotesAboutAnotherDatacentre(t *testing.T) {
 		"an earlier drain was complete": {drain: 5, confirmed: 3, want: []string{silent, "us is leaving, but", euLacks, usLacks}},
 	} {
 		st := twoDatacentres(t)
-		st.Sites[0].Decisions.Drain, st.Links[0].Drained = tt.drain, tt.confirmed
+		st.OtherDatacentres[0].Decisions.Drain, st.Links[0].Drained = tt.drain, tt.confirmed
 		if tt.oneRuns {
 			st.Members[2].Status = core.Alive
 		}

@@ -73,7 +73,7 @@ func Judge(st *core.ClusterStatus, q Question) Verdict {
 		Reads: c.margin(c.reads(p)), Writes: c.margin(c.writes(p)),
 		Strict: c.margin(c.readsAndWrites(Policy{Strict: true})),
 	}
-	if len(st.Sites) > 0 {
+	if len(st.OtherDatacentres) > 0 {
 		a.Each = new(c.margin(c.readsAndWrites(Policy{Each: true})))
 	}
 	if st.Guard != nil {

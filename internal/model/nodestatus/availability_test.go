@@ -17,7 +17,7 @@ func withGuard(st *core.ClusterStatus) *core.ClusterStatus {
 	for _, m := range st.Members {
 		disks = append(disks, m.Acceptor())
 	}
-	for _, s := range st.Sites {
+	for _, s := range st.OtherDatacentres {
 		layouts = slices.Concat(layouts, s.Layouts.Live)
 	}
 	st.Guard = decision.NewGuard(1, false, decision.NewGroup(layouts, disks))

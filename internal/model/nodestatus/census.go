@@ -44,7 +44,7 @@ func newCensus(st *core.ClusterStatus, stopping id.Node) *census {
 	return c
 }
 
-// Doubt says why a member of this node's site cannot make up for one that stops, apart from being silent. It returns "" if
+// Doubt says why a member of this node's datacentre cannot make up for one that stops, apart from being silent. It returns "" if
 // there is no such reason.
 func Doubt(st *core.ClusterStatus, m *core.MemberStatus) string {
 	switch {
@@ -116,8 +116,8 @@ func (c *census) readsAndWrites(p Policy) []spare { return slices.Concat(c.reads
 // layouts returns the layouts in which a request needs a quorum: own ones, and with the quorum each those of other datacentres.
 func (c *census) layouts(p Policy, own ...*ring.Layout) []*ring.Layout {
 	if p.Each {
-		for i := range c.st.Sites {
-			own = slices.Concat(own, c.st.Sites[i].Layouts.Live)
+		for i := range c.st.OtherDatacentres {
+			own = slices.Concat(own, c.st.OtherDatacentres[i].Layouts.Live)
 		}
 	}
 	return own

@@ -108,14 +108,14 @@ func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, a
 // DatacentresOf returns all datacentres of a divided cluster, sorted by name.
 func DatacentresOf(st *core.ClusterStatus) []Datacentre {
 	all := []Datacentre{{Name: st.Decisions.Home, Phase: st.Layouts.Phase.String(), Replicas: st.Replicas, Fallbacks: st.Decisions.Fallbacks.Limit}}
-	for i := range st.Sites {
-		s := &st.Sites[i]
-		all = append(all, Datacentre{Name: s.Datacentre(), Phase: s.Layouts.Phase.String(), Replicas: s.Layouts.Newest().Replicas(), Fallbacks: s.Decisions.Fallbacks.Limit})
+	for i := range st.OtherDatacentres {
+		s := &st.OtherDatacentres[i]
+		all = append(all, Datacentre{Name: s.Name(), Phase: s.Layouts.Phase.String(), Replicas: s.Layouts.Newest().Replicas(), Fallbacks: s.Decisions.Fallbacks.Limit})
 	}
-	for _, s := range st.Decisions.Sites {
-		removed := len(s.Founders) > 0 && st.IsRemovedSite(s.Name())
-		if !removed && !slices.ContainsFunc(all, func(d Datacentre) bool { return d.Name == s.Datacentre }) {
-			all = append(all, Datacentre{Name: s.Datacentre, Phase: "waiting", Replicas: s.Replicas})
+	for _, s := range st.Decisions.Datacentres {
+		removed := len(s.Founders) > 0 && st.IsRemovedDatacentre(s.ID())
+		if !removed && !slices.ContainsFunc(all, func(d Datacentre) bool { return d.Name == s.Name }) {
+			all = append(all, Datacentre{Name: s.Name, Phase: "waiting", Replicas: s.Replicas})
 		}
 	}
 	for i := range all {
@@ -143,7 +143,7 @@ func nodesOf(st *core.ClusterStatus) []Node {
 		}
 	}
 	loads, nextLoads := loadsOf(present), loadsOf(next)
-	for _, s := range st.Sites {
+	for _, s := range st.OtherDatacentres {
 		maps.Copy(loads, loadsOf(s.Layouts.Reading()))
 	}
 	out := make([]Node, len(st.Members))

@@ -47,7 +47,7 @@ func ReplicationOf(st *core.ClusterStatus) (all []Replication) {
 		if l.Measured {
 			r.Lag = max(1, math.Ceil((st.Mono - l.Through).Seconds()))
 		}
-		// A datacentre has two sites until the removal of the earlier one is known.
+		// Two datacentres have the same name until the removal of the earlier one is known.
 		all = slices.DeleteFunc(all, func(o Replication) bool { return o.From == r.From && o.To == r.To })
 		all = append(all, r)
 	}
@@ -66,7 +66,7 @@ func progressOf(st *core.ClusterStatus, l *core.Link) string {
 	for i := range st.Members {
 		m := &st.Members[i]
 		skipped := slices.Contains(l.Skipped, m.ID) && st.DecisionsOf(l.Source).Drain == 0
-		if (m.Site == l.Source || m.Site == l.Target) && m.Status == core.Dead && !skipped {
+		if (m.HomeID == l.Source || m.HomeID == l.Target) && m.Status == core.Dead && !skipped {
 			dead = append(dead, string(m.ID))
 		}
 	}
@@ -105,20 +105,20 @@ func describeStep(p core.BarrierProgress, from, to string) string {
 // DrainObstacle says why the cluster cannot be without this node's datacentre, or returns "".
 func DrainObstacle(st *core.ClusterStatus) string {
 	home := st.Decisions.Home
-	if len(st.Sites) == 0 {
+	if len(st.OtherDatacentres) == 0 {
 		return home + " is the only datacentre with its own copies; its data would be lost"
 	}
-	for i := range st.Sites {
-		if s := &st.Sites[i]; s.Decisions.Drain != 0 {
-			return fmt.Sprintf("%s is leaving too; remove it first, or keep it with 'dynamo layout cancel' at one of its nodes", s.Datacentre())
+	for i := range st.OtherDatacentres {
+		if s := &st.OtherDatacentres[i]; s.Decisions.Drain != 0 {
+			return fmt.Sprintf("%s is leaving too; remove it first, or keep it with 'dynamo layout cancel' at one of its nodes", s.Name())
 		}
 	}
-	for _, s := range st.Decisions.Sites {
-		if len(s.Founders) > 0 && st.SiteIn(s.Datacentre) == nil && !st.IsRemovedSite(s.Name()) {
-			return s.Datacentre + " has not copied its first data yet; wait until 'dynamo layout' shows it as stable"
+	for _, s := range st.Decisions.Datacentres {
+		if len(s.Founders) > 0 && st.DatacentreNamed(s.Name) == nil && !st.IsRemovedDatacentre(s.ID()) {
+			return s.Name + " has not copied its first data yet; wait until 'dynamo layout' shows it as stable"
 		}
 	}
-	if lost := st.GuardedLostWithSite(); lost > 0 {
+	if lost := st.GuardedLostWithDatacentre(); lost > 0 {
 		return fmt.Sprintf("the guarded keys of %s would be lost with %s; with 'dynamo layout set --replicas', give the other datacentres "+
 			"at least half of all replicas, and wait until the layout is stable", plural(lost, "partition"), home)
 	}
@@ -131,8 +131,8 @@ func DrainOf(st *core.ClusterStatus) *Drain {
 		return nil
 	}
 	progress := DrainObstacle(st)
-	for i := range st.Sites {
-		l := core.Link{Source: st.Member(st.Self).Site, Target: st.Sites[i].Name}
+	for i := range st.OtherDatacentres {
+		l := core.Link{Source: st.Member(st.Self).HomeID, Target: st.OtherDatacentres[i].ID}
 		if at := slices.IndexFunc(st.Links, func(o core.Link) bool { return o.Source == l.Source && o.Target == l.Target }); at >= 0 {
 			l = st.Links[at]
 		}
@@ -148,12 +148,12 @@ func DrainedDatacentres(st *core.ClusterStatus) (names []string) {
 	if own := DrainOf(st); own != nil && own.Drained {
 		names = append(names, own.Datacentre)
 	}
-	for i := range st.Sites {
-		site := &st.Sites[i]
-		confirms := func(l core.Link) bool { return l.Source == site.Name && l.Drained == site.Decisions.Drain }
-		isLatest := st.SiteIn(site.Datacentre()) == site
-		if site.Decisions.Drain != 0 && isLatest && slices.ContainsFunc(st.Links, confirms) {
-			names = append(names, site.Datacentre())
+	for i := range st.OtherDatacentres {
+		dc := &st.OtherDatacentres[i]
+		confirms := func(l core.Link) bool { return l.Source == dc.ID && l.Drained == dc.Decisions.Drain }
+		isLatest := st.DatacentreNamed(dc.Name()) == dc
+		if dc.Decisions.Drain != 0 && isLatest && slices.ContainsFunc(st.Links, confirms) {
+			names = append(names, dc.Name())
 		}
 	}
 	return names

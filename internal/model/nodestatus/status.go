@@ -322,7 +322,7 @@ func namesOf(nodes []id.Node) (names []string) {
 
 func membersOf(st *core.ClusterStatus) []Member {
 	loads := loadsOf(st.Layouts.Newest())
-	for _, s := range st.Sites {
+	for _, s := range st.OtherDatacentres {
 		maps.Copy(loads, loadsOf(s.Layouts.Newest()))
 	}
 	out := make([]Member, len(st.Members))
@@ -333,8 +333,8 @@ func membersOf(st *core.ClusterStatus) []Member {
 			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs, Unplaced: isUnplaced(st, m.Datacentre),
 			KeepsTables: m.Fill.Kept != core.KeptNone, NeedsSalvage: m.Fill.Kept == core.KeptNeeded,
 		}
-		if site := st.DecisionsOf(m.Site); site != nil && site.Home != m.Datacentre {
-			out[i].UsesDatacentre = site.Home
+		if dc := st.DecisionsOf(m.HomeID); dc != nil && dc.Home != m.Datacentre {
+			out[i].UsesDatacentre = dc.Home
 		}
 		if m.ID == st.Self {
 			out[i].DiskHangs = st.DiskHangs
@@ -348,10 +348,10 @@ func membersOf(st *core.ClusterStatus) []Member {
 // isUnplaced reports whether the cluster is divided, and a datacentre neither has replicas nor waits for them.
 func isUnplaced(st *core.ClusterStatus, datacentre string) bool {
 	places := func(d *decision.State) bool {
-		_, planned := d.FindSite(datacentre)
+		_, planned := d.DatacentreNamed(datacentre)
 		return planned || d.Home == datacentre || d.Home == ""
 	}
-	return !places(&st.Decisions) && !slices.ContainsFunc(st.Sites, func(s core.Site) bool { return places(&s.Decisions) })
+	return !places(&st.Decisions) && !slices.ContainsFunc(st.OtherDatacentres, func(s core.Datacentre) bool { return places(&s.Decisions) })
 }
 
 // stateOf returns the state of a member for people. Only members that serve are active. One that

@@ -131,8 +131,8 @@ func (c *checker) reportHints() {
 	}
 	slices.SortFunc(h.Pending, func(a, b Pending) int { return cmp.Compare(a.Target, b.Target) })
 	var st core.ClusterStatus
-	for i := range c.stored.Sites {
-		st.Sites = append(st.Sites, c.stored.Sites[i].View())
+	for i := range c.stored.Datacentres {
+		st.OtherDatacentres = append(st.OtherDatacentres, c.stored.Datacentres[i].View())
 	}
 	for _, m := range c.stored.Members {
 		st.Members = append(st.Members, core.MemberStatus{Member: m})

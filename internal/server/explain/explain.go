@@ -54,9 +54,9 @@ func newReport(st *core.ClusterStatus, key core.Key) *Report {
 	out.add(st, Node{Role: "outgoing"}, live[0].Owners(p))
 	out.add(st, Node{Role: "incoming"}, newest.Owners(p))
 	out.add(st, Node{Role: "fallback"}, newest.AppendPreference(nil, p, newest.OwnerCount()+maxFallbacks))
-	for i := range st.Sites {
-		if site := &st.Sites[i]; site.Layouts.Reading() != nil {
-			out.add(st, Node{Role: "owner", Datacentre: site.Datacentre()}, site.Layouts.Reading().Owners(p))
+	for i := range st.OtherDatacentres {
+		if dc := &st.OtherDatacentres[i]; dc.Layouts.Reading() != nil {
+			out.add(st, Node{Role: "owner", Datacentre: dc.Name()}, dc.Layouts.Reading().Owners(p))
 		}
 	}
 	return out

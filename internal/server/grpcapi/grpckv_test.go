@@ -437,7 +437,7 @@ func TestTopology(t *testing.T) {
 // TestDatacentresInTopology checks which datacentre each node of a divided cluster serves, as nodes of two
 // datacentres see it. ap still waits for enough nodes, and uses the copies of eu.
 func TestDatacentresInTopology(t *testing.T) {
-	members := []core.Member{{ID: "ap1", Datacentre: "ap"}, {ID: "eu1", Datacentre: "eu"}, {ID: "us1", Datacentre: "us", Site: "us"}}
+	members := []core.Member{{ID: "ap1", Datacentre: "ap"}, {ID: "eu1", Datacentre: "eu"}, {ID: "us1", Datacentre: "us", HomeID: "us"}}
 	for _, test := range []struct {
 		self, home string
 		want       []string
@@ -455,7 +455,7 @@ func TestDatacentresInTopology(t *testing.T) {
 		st.Decisions.Home = test.home
 		for _, m := range members {
 			if test.home == "" {
-				m.Site = ""
+				m.HomeID = ""
 			}
 			st.Members = append(st.Members, core.MemberStatus{Member: m})
 		}
@@ -505,7 +505,7 @@ func TestSameTopology(t *testing.T) {
 		"a zone":          {false, func(st *core.ClusterStatus) { st.Members[1].Zone = "y" }},
 		"a datacentre":    {false, func(st *core.ClusterStatus) { st.Members[1].Datacentre = "eu" }},
 		"a division":      {false, func(st *core.ClusterStatus) { st.Decisions.Home = "eu" }},
-		"a move":          {false, func(st *core.ClusterStatus) { st.Members[1].Site = "us" }},
+		"a move":          {false, func(st *core.ClusterStatus) { st.Members[1].HomeID = "us" }},
 		"a health":        {false, func(st *core.ClusterStatus) { st.Members[1].Status = core.Suspected }},
 		"left":            {false, func(st *core.ClusterStatus) { st.Members[1].State = core.Left }},
 		"one member less": {false, func(st *core.ClusterStatus) { st.Members = st.Members[:2] }},

@@ -73,7 +73,7 @@ func sameTopology(a, b *core.ClusterStatus) bool {
 	return a.Cluster == b.Cluster && a.DiskHangs == b.DiskHangs && a.Decisions.Home == b.Decisions.Home && slices.Equal(a.Layouts.Live, b.Layouts.Live) &&
 		a.Layouts.Reading() == b.Layouts.Reading() &&
 		slices.EqualFunc(a.Members, b.Members, func(a, b core.MemberStatus) bool {
-			return a.ID == b.ID && a.Addr == b.Addr && a.Zone == b.Zone && a.Datacentre == b.Datacentre && a.Site == b.Site &&
+			return a.ID == b.ID && a.Addr == b.Addr && a.Zone == b.Zone && a.Datacentre == b.Datacentre && a.HomeID == b.HomeID &&
 				(a.State == core.Left) == (b.State == core.Left) && a.Status == b.Status
 		})
 }
@@ -122,7 +122,7 @@ func topologyOf(st core.ClusterStatus) *dynamov1.TopologyReply {
 // servedBy returns the datacentre whose copies a member serves, or nothing if all datacentres share their
 // copies. own is the datacentre of this node, self.
 func servedBy(m, self *core.MemberStatus, own string) string {
-	if self == nil || m.Site == self.Site {
+	if self == nil || m.HomeID == self.HomeID {
 		return own
 	}
 	return m.Datacentre

@@ -92,7 +92,7 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 		return q, rules.Invalidf("the query parameter limit is missing; it must be between 1 and %d, or all", ring.MaxFallbacks)
 	}
 	if route.kind == core.LeaveNode && q.change.Datacentre != "" {
-		q.change.Kind = core.DrainSite
+		q.change.Kind = core.DrainDatacentre
 	}
 	return q, rules.CheckChange(&q.change)
 }

@@ -29,21 +29,21 @@ func dividedStatus(t *testing.T) core.ClusterStatus {
 	return core.ClusterStatus{
 		Self: "n1", Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "us"},
 		Members: []core.MemberStatus{
-			{Member: core.Member{ID: "n1", Datacentre: "us", Site: "us", State: core.Active}, Status: core.Alive},
+			{Member: core.Member{ID: "n1", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n2", Datacentre: "eu", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n3", Datacentre: "ap", Site: "ap", State: core.Active}, Status: core.Alive},
+			{Member: core.Member{ID: "n3", Datacentre: "ap", HomeID: "ap", State: core.Active}, Status: core.Alive},
 		},
-		Sites: []core.Site{
-			siteOf("", "eu", layoutOf(ring.Member{ID: "n2", Weight: 1})), siteOf("ap", "ap", layoutOf(ring.Member{ID: "n3", Weight: 1})),
+		OtherDatacentres: []core.Datacentre{
+			datacentreOf("", "eu", layoutOf(ring.Member{ID: "n2", Weight: 1})), datacentreOf("ap", "ap", layoutOf(ring.Member{ID: "n3", Weight: 1})),
 		},
 		Hints: core.HintReport{Pending: []core.HintsPending{
-			{Target: "n1", Keys: 1}, {Target: core.SiteOwner(""), Keys: 2}, {Target: core.SiteOwner("ap"), Keys: 3},
+			{Target: "n1", Keys: 1}, {Target: core.DatacentreOwner(""), Keys: 2}, {Target: core.DatacentreOwner("ap"), Keys: 3},
 		}},
 	}
 }
 
-func siteOf(name, datacentre string, l core.LayoutState) core.Site {
-	s := core.NewSite(name, l)
+func datacentreOf(name, datacentre string, l core.LayoutState) core.Datacentre {
+	s := core.NewDatacentre(name, l)
 	s.Decisions.Home = datacentre
 	return s
 }
@@ -52,7 +52,7 @@ func siteOf(name, datacentre string, l core.LayoutState) core.Site {
 func TestHintsForDatacentres(t *testing.T) {
 	b := &holder{copy: siblings("v")}
 	b.status = dividedStatus(t)
-	b.hint = &core.HintItem{Owners: []core.HintOwner{{Node: core.SiteOwner(""), Since: 1}, {Node: core.SiteOwner("ap"), Since: 1}}}
+	b.hint = &core.HintItem{Owners: []core.HintOwner{{Node: core.DatacentreOwner(""), Since: 1}, {Node: core.DatacentreOwner("ap"), Since: 1}}}
 
 	w := call(t, &b.fake, http.MethodGet, "/v1/status", "")
 	var got nodestatus.Status

@@ -95,8 +95,8 @@ func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
 // fails for each refill would leave clients no node.
 func hasFilledOwner(st *core.ClusterStatus) bool {
 	return slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool {
-		ownsIn := func(s core.Site) bool { return s.Layouts.HasPartitions(m.ID) }
-		return m.Status != core.Dead && !m.Fill.IsFilling() && (st.Layouts.HasPartitions(m.ID) || slices.ContainsFunc(st.Sites, ownsIn))
+		ownsIn := func(s core.Datacentre) bool { return s.Layouts.HasPartitions(m.ID) }
+		return m.Status != core.Dead && !m.Fill.IsFilling() && (st.Layouts.HasPartitions(m.ID) || slices.ContainsFunc(st.OtherDatacentres, ownsIn))
 	})
 }
 

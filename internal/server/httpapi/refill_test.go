@@ -57,7 +57,7 @@ func TestLayoutAsksAllOwners(t *testing.T) {
 // The status advises only removals that the voters and operator.Apply accept.
 func TestAdvice(t *testing.T) {
 	elsewhere, expelled := *coretest.Status(t, "aad"), *coretest.Status(t, "add")
-	elsewhere.Members[2].Site, expelled.ExpelledBy = "us", "n2"
+	elsewhere.Members[2].HomeID, expelled.ExpelledBy = "us", "n2"
 	for name, c := range map[string]struct {
 		st   core.ClusterStatus
 		want nodestatus.Advice

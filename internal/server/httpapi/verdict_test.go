@@ -33,7 +33,7 @@ func TestHealthOfDatacentres(t *testing.T) {
 		for _, m := range st.Members {
 			disks = append(disks, m.Acceptor())
 		}
-		st.Guard = decision.NewGuard(1, false, decision.NewGroup([]*ring.Layout{st.Layouts.Newest(), st.Sites[0].Layouts.Newest()}, disks))
+		st.Guard = decision.NewGuard(1, false, decision.NewGroup([]*ring.Layout{st.Layouts.Newest(), st.OtherDatacentres[0].Layouts.Newest()}, disks))
 		if w := call(t, &fake{status: *st}, http.MethodGet, "/health?"+c.query, ""); w.Code != c.want {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}

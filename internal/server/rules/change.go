@@ -17,7 +17,7 @@ const ChangeTimeout = 10 * time.Second
 // CheckChange returns a *Refused if a change lacks something, or has numbers that are not allowed.
 func CheckChange(c *core.Change) error {
 	switch c.Kind {
-	case core.LeaveNode, core.DrainSite, core.RemoveNodes, core.ReplaceNode, core.StopNode:
+	case core.LeaveNode, core.DrainDatacentre, core.RemoveNodes, core.ReplaceNode, core.StopNode:
 		if c.Datacentre != "" && len(c.Nodes) > 0 {
 			return Invalidf("name either nodes or a datacentre, not both")
 		}

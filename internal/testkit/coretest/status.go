@@ -37,7 +37,7 @@ func Status(t *testing.T, datacentres ...string) *core.ClusterStatus {
 		if i == 0 {
 			st.Layouts = layouts
 		} else {
-			st.Sites, st.Decisions.Home = append(st.Sites, core.NewSite("us", layouts)), "eu"
+			st.OtherDatacentres, st.Decisions.Home = append(st.OtherDatacentres, core.NewDatacentre("us", layouts)), "eu"
 		}
 	}
 	return st

@@ -42,7 +42,7 @@ func Start(tb testing.TB, names ...id.Node) Node {
 		tb.Fatal(err)
 	}
 	n := Node{Rand: core.Stream(1, "membertest"), Counters: new(core.GossipCounters)}
-	n.Topology = topology.New(topology.Site{
+	n.Topology = topology.New(topology.Datacentre{
 		Layouts:   core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 		Decisions: decision.State{Number: 1, Voters: voters, Moved: l.Name(), Format: uint32(core.FormatNewest)},
 	}, nil, n.Counters)

@@ -85,7 +85,9 @@ func (s *drainStage) change(node int, c *core.Change) {
 	s.w.crew.sendChange(o, s.w.nodes[node], c)
 }
 
-func (s *drainStage) drain() { s.change(s.us[0], &core.Change{Kind: core.DrainSite, Datacentre: "us"}) }
+func (s *drainStage) drain() {
+	s.change(s.us[0], &core.Change{Kind: core.DrainDatacentre, Datacentre: "us"})
+}
 
 func (s *drainStage) status(node int) *core.ClusterStatus {
 	return new(s.w.nodes[node].ctl.control.Status())
@@ -96,7 +98,7 @@ func (s *drainStage) drainedWithin(d time.Duration) (drained bool) {
 	for end := s.Now() + d; s.Now() < end; s.run(time.Second) {
 		p := s.w.nodes[s.us[0]]
 		if drained = p.isDrained(); drained {
-			s.w.emit(siteDrained{p})
+			s.w.emit(datacentreDrained{p})
 		}
 	}
 	return drained

@@ -76,8 +76,8 @@ func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	for i := range p.view.Peers {
 		at.members |= 1 << peerIndex(p.view.Peers[i].ID)
 	}
-	for i := 0; i < len(p.view.Sites) && a.operation.isEach(); i++ { // a removed node is no peer, but an owner until its layout has ended
-		for _, l := range p.view.Sites[i].Layouts.Live {
+	for i := 0; i < len(p.view.OtherDatacentres) && a.operation.isEach(); i++ { // a removed node is no peer, but an owner until its layout has ended
+		for _, l := range p.view.OtherDatacentres[i].Layouts.Live {
 			at.members |= bitsOf(l.Owners(at.partition))
 		}
 	}

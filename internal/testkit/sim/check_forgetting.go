@@ -60,8 +60,8 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 		c.fail("forgetting", "%v removes %s, which it owns and which still has values: %v", p.id, k.key, set.Clock)
 	}
 	layouts := v.Layouts.Live
-	for i := range v.Sites {
-		layouts = slices.Concat(layouts, v.Sites[i].Layouts.Live)
+	for i := range v.OtherDatacentres {
+		layouts = slices.Concat(layouts, v.OtherDatacentres[i].Layouts.Live)
 	}
 	for _, l := range layouts {
 		for _, owner := range l.Owners(l.At(k.position())) {

@@ -71,15 +71,15 @@ func (c hintChecker) hintChanged(p *process, l *loop, k *keyHistory, value []byt
 // pass the hint on to another one, which then has a hint for this owner. If it leaves and keeps no copy, W others must have
 // the data.
 func (c hintChecker) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.Node, kept version.Clock) {
-	if site := l.view.FindSiteOwner(owner); site != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().At(k.position())) {
-		c.checkRelayed(p, k, site, kept)
+	if dc := l.view.FindDatacentreOwner(owner); dc != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().At(k.position())) {
+		c.checkRelayed(p, k, dc, kept)
 		return
 	}
-	if isSiteName(owner) && c.siteLost {
-		return // the site may be gone, and its datacentre may have got the hint as a new site
+	if isDatacentreOwner(owner) && c.datacentreLost {
+		return // the datacentre may be gone, and may have got the hint under a new ID
 	}
 	has := func(n id.Node) bool {
-		if isSiteName(n) { // all owners must have it instead
+		if isDatacentreOwner(n) { // all owners must have it instead
 			return false
 		}
 		q := c.nodes[peerIndex(n)]
@@ -121,10 +121,10 @@ func (c hintChecker) checkHintRemoved(p *process, l *loop, k *keyHistory, owner 
 	c.fail("hints", "%v removes its hint of %s with %v for %v, which does not have it durably", p.id, k.key, kept, owner)
 }
 
-// checkRelayed checks that the hint for another site is removed only when each owner there durably has the data, or a node
+// checkRelayed checks that the hint for another datacentre is removed only when each owner there durably has the data, or a node
 // there has a hint or marker for it. Without space for markers, that node compares the partition with the owner instead.
 // What nodes have lost with their disks is not known.
-func (c hintChecker) checkRelayed(p *process, k *keyHistory, site *core.Site, kept version.Clock) {
+func (c hintChecker) checkRelayed(p *process, k *keyHistory, dc *core.Datacentre, kept version.Clock) {
 	if c.plan.HintBytes != unlimitedHints || c.plan.measuresSpace || slices.ContainsFunc(c.nodes, func(q *process) bool { return q.lostDisk.covered != nil }) {
 		return
 	}
@@ -134,22 +134,22 @@ func (c hintChecker) checkRelayed(p *process, k *keyHistory, site *core.Site, ke
 	keeps := func(q *process, n id.Node) bool {
 		return q.created && (has(q) || q.hints.durable[k.index].Clock.Dominates(kept)) && q.hints.current[k.index].find(n) != core.HintOwner{Node: n}
 	}
-	if slices.ContainsFunc(c.nodes, func(q *process) bool { return q != p && keeps(q, site.Owner) }) {
+	if slices.ContainsFunc(c.nodes, func(q *process) bool { return q != p && keeps(q, dc.Owner) }) {
 		return // a node that leaves passes its markers on
 	}
-	index := slices.IndexFunc(c.sites, func(s siteState) bool { return s.name == site.Name })
+	index := slices.IndexFunc(c.datacentres, func(s datacentreState) bool { return s.id == dc.ID })
 	var missing []id.Node
-	for _, l := range c.sites[index].layouts {
+	for _, l := range c.datacentres[index].layouts {
 		missing = slices.DeleteFunc(slices.Clone(l.Owners(l.At(k.position()))), func(n id.Node) bool {
 			return has(c.nodes[peerIndex(n)]) || slices.ContainsFunc(c.nodes, func(q *process) bool {
-				return q.site == index && keeps(q, n)
+				return q.home == index && keeps(q, n)
 			})
 		})
 		if len(missing) == 0 {
 			return
 		}
 	}
-	c.fail("relay", "%v removes its marker of %s with %v for site %q, where %v do not have it", p.id, k.key, kept, site.Name, missing)
+	c.fail("relay", "%v removes its marker of %s with %v for datacentre %q, where %v do not have it", p.id, k.key, kept, dc.ID, missing)
 }
 
 // checkTallies compares the tallies of each node with its hint records.

@@ -12,7 +12,7 @@ import (
 // write that the other one lacks.
 type lagChecker struct {
 	*facts
-	acks    map[string][]ack        // by the name of the site that has acknowledged them, oldest first
+	acks    map[string][]ack        // by the ID of the datacentre that has acknowledged them, oldest first
 	checked map[[2]string]int       // by source and target: the first acks, which have reached all owners
 	shown   map[lagAt]time.Duration // the latest time up to which a node has claimed that
 }
@@ -27,7 +27,7 @@ type ack struct {
 	at       time.Duration
 	key      *keyHistory
 	mint     int
-	replicas uint32 // the nodes of its site that had it in their replicas then, as bits
+	replicas uint32 // the nodes of its datacentre that had it in their replicas then, as bits
 }
 
 func newLagChecker(w *facts) lagChecker {
@@ -50,9 +50,9 @@ func (c lagChecker) observe(e event) {
 		}
 	case longEqual:
 		c.checkMeasured()
-	case siteDrained:
-		for _, target := range e.node.view.Sites {
-			c.checkLink("drain", e.node.view, core.Link{Source: e.node.view.Site, Target: target.Name}, core.Never)
+	case datacentreDrained:
+		for _, target := range e.node.view.OtherDatacentres {
+			c.checkLink("drain", e.node.view, core.Link{Source: e.node.view.HomeID, Target: target.ID}, core.Never)
 		}
 	}
 }
@@ -61,8 +61,8 @@ func (c lagChecker) observe(e event) {
 func (c lagChecker) checkMeasured() {
 	const longestLag = 5 * time.Minute
 	for p := range c.members() {
-		for _, s := range p.view.Sites {
-			through := min(c.shown[lagAt{p.id, p.view.Site, s.Name}], c.shown[lagAt{p.id, s.Name, p.view.Site}])
+		for _, s := range p.view.OtherDatacentres {
+			through := min(c.shown[lagAt{p.id, p.view.HomeID, s.ID}], c.shown[lagAt{p.id, s.ID, p.view.HomeID}])
 			if c.now-through > longestLag {
 				c.fail("lag", "%v shows a lag of %v without a fault", p.id, c.now-through)
 			}
@@ -81,15 +81,15 @@ func (c lagChecker) noteAck(p *process, wr *write, r *core.Result) {
 				a.replicas |= 1 << q.index
 			}
 		}
-		c.acks[p.view.Site] = append(c.acks[p.view.Site], a)
+		c.acks[p.view.HomeID] = append(c.acks[p.view.HomeID], a)
 	}
 }
 
 // checkLink checks that the owners in the target have stored what the source has acknowledged before a time.
 func (c lagChecker) checkLink(checker string, v *core.View, l core.Link, through time.Duration) {
 	layout := v.ReadLayout()
-	if site := v.FindSite(l.Target); site != nil {
-		layout = site.Layouts.Reading()
+	if dc := v.FindDatacentre(l.Target); dc != nil {
+		layout = dc.Layouts.Reading()
 	}
 	link, skipped := [2]string{l.Source, l.Target}, bitsOf(l.Skipped)
 	skipsSource := slices.ContainsFunc(l.Skipped, func(n id.Node) bool { return !layout.Has(n) })
@@ -99,7 +99,7 @@ func (c lagChecker) checkLink(checker string, v *core.View, l core.Link, through
 		}
 		if skipped == 0 {
 			c.checked[link]++
-			c.report.Stats.Sites.Lags++
+			c.report.Stats.Datacentres.Lags++
 		}
 		if skipsSource && a.replicas&^skipped == 0 {
 			continue // it may be stored only by or for the nodes that the status names

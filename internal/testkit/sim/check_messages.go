@@ -49,7 +49,7 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 			wr.forwardedTo |= 1 << peerIndex(e.To)
 		}
 	case *core.Relayed:
-		c.report.Stats.Sites.Relayed++
+		c.report.Stats.Datacentres.Relayed++
 	}
 }
 

@@ -26,7 +26,7 @@ func (c replicaChecker) observe(e event) {
 }
 
 // checkKey compares the final replicas of a key with its history.
-func (c replicaChecker) checkKey(all []siteLayout, k *keyHistory, copies []ownerCopy) {
+func (c replicaChecker) checkKey(all []datacentreLayout, k *keyHistory, copies []ownerCopy) {
 	var final version.Siblings
 	covered := make([]audit.Set, len(copies))
 	for i, stored := range copies {
@@ -87,7 +87,7 @@ func (c replicaChecker) checkLost(k *keyHistory, missing audit.Set) {
 	for n, acked := range k.acked {
 		c.report.Stats.LostDisks.VersionsAside += uint64(aside.And(acked).Count())
 		c.report.Stats.LostDisks.VersionsGone += uint64(lost.And(acked).Count())
-		if n >= c.safeW() && !c.siteLost {
+		if n >= c.safeW() && !c.datacentreLost {
 			lost = lost.Minus(acked)
 		}
 	}
@@ -103,7 +103,7 @@ func (c replicaChecker) checkLost(k *keyHistory, missing audit.Set) {
 // checkMoved checks the new owners when they begin to answer reads. Any R of them must durably
 // have the acknowledged writes. A node that has lost its disk, or a part of it, is left out until it has joined and is
 // filled, because reads do not count it.
-func (c replicaChecker) checkMoved(l siteLayout) {
+func (c replicaChecker) checkMoved(l datacentreLayout) {
 	for _, k := range c.history.keys {
 		var covered []audit.Set
 		for _, owner := range l.Owners(l.At(k.position())) {
@@ -118,9 +118,9 @@ func (c replicaChecker) checkMoved(l siteLayout) {
 }
 
 // checkQuorums checks that any R owners together have what a strict read must find.
-func (c replicaChecker) checkQuorums(l siteLayout, k *keyHistory, covered []audit.Set) {
+func (c replicaChecker) checkQuorums(l datacentreLayout, k *keyHistory, covered []audit.Set) {
 	r := min(c.plan.R, l.OwnerCount())
-	must := c.history.mustBeRead(k, l.site, c.plan.R)
+	must := c.history.mustBeRead(k, l.home, c.plan.R)
 	c.verify(func() {
 		audit.QuorumsThatMiss(covered, r, c.stillNeeded(k, c.due(must)), func(missing audit.Set) {
 			missing.Each(func(i int) {

@@ -117,11 +117,11 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 		}
 		own++
 		k.acked[votes].Add(i)
-		// A new site may have been filled after another one had executed the write for it.
-		executedHere := k.mints[i].site == o.answeredIn
+		// A new datacentre may have been filled after another one had executed the write for it.
+		executedHere := k.mints[i].home == o.answeredIn
 		if o.strict && executedHere && !isReduced(r) {
-			for _, site := range c.sitesOf(o) {
-				k.strict[site][wr.required].Add(i)
+			for _, dc := range c.datacentresOf(o) {
+				k.strict[dc][wr.required].Add(i)
 			}
 		}
 		if o.byOldLayout { // the present owners may get it only later
@@ -159,7 +159,7 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 
 // countEach counts an operation that had a quorum in each datacentre.
 func (c resultChecker) countEach(o *operation) {
-	if len(c.sitesOf(o)) > 1 {
+	if len(c.datacentresOf(o)) > 1 {
 		c.report.Stats.Each.count(o)
 	}
 }

@@ -45,7 +45,7 @@ func newStory(t *testing.T) *story {
 	return &story{t: t, w: w, k: w.history.keys[0], layout: l}
 }
 
-func (s *story) layouts() []siteLayout { return []siteLayout{{s.layout, 0}} }
+func (s *story) layouts() []datacentreLayout { return []datacentreLayout{{s.layout, 0}} }
 
 // put begins a write with a context, and mints its version at n1 on top of set.
 func (s *story) put(set version.Siblings, context *clientContext) (*operation, version.Siblings, version.Dot) {
@@ -119,13 +119,13 @@ func TestCorrectHistoryPasses(t *testing.T) {
 func TestReadOfEachDatacentre(t *testing.T) {
 	for lost, want := range map[bool][]string{false: {"strict quorum"}, true: nil} {
 		s := newStory(t)
-		s.w.apart, s.w.nodes[2].site, s.w.sites = true, 1, slices.Repeat(s.w.sites, 2)
+		s.w.apart, s.w.nodes[2].home, s.w.datacentres = true, 1, slices.Repeat(s.w.datacentres, 2)
 		s.put(version.Siblings{}, nil)
 		s.k.strict[1][2].Add(0)
 		get := s.w.clients[0].get(s.w, s.k)
 		get.options.Quorum, get.apart = core.QuorumEach, true
 		get.mustSee = s.w.history.mustSee(get, 2)
-		s.w.apart, s.w.siteLost = !lost, lost
+		s.w.apart, s.w.datacentreLost = !lost, lost
 		s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 		s.expect(want...)
 	}
@@ -186,16 +186,16 @@ func TestStrictQuorum(t *testing.T) {
 	}
 }
 
-// A node of a new site has a write executed by the site from which it copies, and is filled before it gets the result.
-// The new site need not have the write yet.
+// A node of a new datacentre has a write executed by the datacentre from which it copies, and is filled before it gets the result.
+// The new datacentre need not have the write yet.
 func TestAnsweredAfterFilling(t *testing.T) {
 	s := newStory(t)
 	o, _, dot := s.put(version.Siblings{}, nil)
-	s.w.history.sites = append(s.w.history.sites, s.w.history.sites[0])
+	s.w.history.datacentres = append(s.w.history.datacentres, s.w.history.datacentres[0])
 	o.answeredIn = 1
 	s.acked(o, dot)
 	if must := s.w.history.mustBeRead(s.k, 1, 2); !must.mints.IsEmpty() {
-		t.Errorf("a get in the new site must find %v; want nothing, because the other site has executed the put", must)
+		t.Errorf("a get in the new datacentre must find %v; want nothing, because the other datacentre has executed the put", must)
 	}
 }
 
@@ -513,9 +513,9 @@ func TestMonotonicReads(t *testing.T) {
 	for name, forgotten := range map[string]bool{"goes back": false, "forgotten": true} {
 		s := newStory(t)
 		w, h := s.w, s.w.history
-		w.sites[0].stamp = s.view().Layouts.Stamp()
+		w.datacentres[0].stamp = s.view().Layouts.Stamp()
 		for _, p := range w.nodes {
-			p.created, p.joined, p.stamp, p.shards = true, true, w.sites[0].stamp, []*loop{{view: s.view()}}
+			p.created, p.joined, p.stamp, p.shards = true, true, w.datacentres[0].stamp, []*loop{{view: s.view()}}
 		}
 		get := func() *operation {
 			o := w.clients[0].get(w, s.k)

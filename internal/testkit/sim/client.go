@@ -75,8 +75,8 @@ type operation struct {
 	strict          bool // only owners vote
 	apart           bool // the datacentres had their own copies when it began
 	lossEvents      int  // that of the world when it began
-	site            int  // whose owners had to answer when it began
-	answeredIn      int  // the site that has answered
+	home            int  // whose owners had to answer when it began
+	answeredIn      int  // the datacentre that has answered
 	byWrongClock    bool // see readsByWrongClock
 	byOldLayout     bool // see usesLayoutOfCopy
 	// via and done are set for a request of a Cluster: the node that gets it, and who gets its result.
@@ -337,7 +337,7 @@ func newWriteID(rng *rand.Rand) (w version.WriteID) {
 // by now.
 func (w *workload) startOperation(o *operation) {
 	w.noteBegin(o)
-	o.site = w.readSite(w.startAttempt(o).node)
+	o.home = w.readDatacentre(w.startAttempt(o).node)
 	w.noteEarlier(o)
 }
 
@@ -347,7 +347,7 @@ func (w *workload) noteBegin(o *operation) {
 	if m := o.key.mixed; m != nil {
 		m.running++
 	}
-	o.lossEvents, o.apart, o.lostBefore = w.lossEvents, w.hasSites(), o.key.lost.Clone()
+	o.lossEvents, o.apart, o.lostBefore = w.lossEvents, w.areDatacentresApart(), o.key.lost.Clone()
 	w.report.Stats.operation(o)
 }
 
@@ -543,7 +543,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 
 // answerAttempt checks the result of an attempt and sends it to the client.
 func (w *workload) answerAttempt(p *process, a *attempt, r *core.Result) {
-	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
+	a.operation.answeredIn, a.operation.byWrongClock = w.readDatacentre(p), w.readsByWrongClock(p, a.operation)
 	a.operation.byOldLayout = w.usesLayoutOfCopy(p, a.operation.key)
 	a.operation.listed(r)
 	w.emit(answered{p, a, r})

@@ -76,7 +76,7 @@ func (c *Cluster) Duplicates() time.Duration { return c.w.net.duplicateDelay }
 
 // Layout returns the newest layout.
 func (c *Cluster) Layout() *ring.Layout {
-	live := c.w.sites[0].layouts
+	live := c.w.datacentres[0].layouts
 	return live[len(live)-1]
 }
 

@@ -458,7 +458,7 @@ func (w *workload) continueCommand(p *process, a *attempt, r *core.Result) bool 
 		return false
 	}
 	a.done, next.via, next.done = true, o.via, o.done
-	next.lossEvents, next.apart, next.site = w.lossEvents, w.hasSites(), w.readSite(p)
+	next.lossEvents, next.apart, next.home = w.lossEvents, w.areDatacentresApart(), w.readDatacentre(p)
 	w.report.Stats.operation(next)
 	following := w.newAttempt(next, p, w.now)
 	w.queue.push(following.deadline+answerGrace, func() { w.expireAttempt(following) })

@@ -12,7 +12,7 @@ import (
 )
 
 // Some clusters have nodes in two datacentres. An operator gives each datacentre its own copies, which divides
-// the cluster into sites. The link between them is long, loses messages, and is cut for minutes to hours. All
+// the cluster into datacentres. The link between them is long, loses messages, and is cut for minutes to hours. All
 // other faults happen in the datacentres.
 //
 // Each client works in one datacentre, and moves to the other one now and then. A datacentre keeps its
@@ -23,10 +23,10 @@ const (
 	// divideShare is the number of plans of which one has two datacentres.
 	divideShare = 7
 
-	// siteNodes is the number of nodes that each datacentre has at the beginning, and maxSites that of the sites
+	// datacentreNodes is the number of nodes that each datacentre has at the beginning, and maxDatacentreIDs that of the datacentres
 	// that a run can have: the undivided cluster, and each datacentre.
-	siteNodes = 3
-	maxSites  = 3
+	datacentreNodes  = 3
+	maxDatacentreIDs = 3
 )
 
 // Link is the link between two datacentres.
@@ -35,19 +35,19 @@ type Link struct {
 	Loss    float64       // share of the messages
 }
 
-// SiteStats counts events of divided clusters.
-type SiteStats struct {
+// DatacentreStats counts events of divided clusters.
+type DatacentreStats struct {
 	Divided uint64 // times that a datacentre got its own copies
 	Lost    uint64 // datacentres that were lost whole and removed
 	Drained uint64 // datacentres that were drained before
 	Kept    uint64 // drains that operators have given up
 	Lags    uint64 // times that a lag has covered a write
-	Relayed uint64 // writes that another site has stored
+	Relayed uint64 // writes that another datacentre has stored
 	Moves   uint64 // of clients to the other datacentre
 }
 
 // String lists the counts.
-func (s *SiteStats) String() string {
+func (s *DatacentreStats) String() string {
 	return fmt.Sprintf("%d got their own copies, %d were removed, %d drained, %d drains given up; %d writes stored by another datacentre, %d checked against the lag, %d clients moved to the other one",
 		s.Divided, s.Lost, s.Drained, s.Kept, s.Relayed, s.Lags, s.Moves)
 }
@@ -60,9 +60,9 @@ func isDivided(seed uint64) bool {
 	return core.Stream(seed, "sim/two-datacentres").IntN(divideShare) == 1
 }
 
-// drawSites gives the cluster two datacentres of at least siteNodes nodes.
-func (p *Plan) drawSites(rng *rand.Rand) {
-	p.Initial = 2 * siteNodes
+// drawDatacentres gives the cluster two datacentres of at least datacentreNodes nodes.
+func (p *Plan) drawDatacentres(rng *rand.Rand) {
+	p.Initial = 2 * datacentreNodes
 	p.Nodes = p.Initial + rng.IntN(maxNodes-p.Initial+1)
 	p.N = pick(rng, 3, 3, 2)
 	majority := ring.Majority(p.N)
@@ -88,15 +88,15 @@ func (p *Plan) drawLink(rng *rand.Rand) {
 		p.Faults = append(p.Faults, f)
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, f.At, time.Second+drawTime(rng, 10*time.Second)), p.drawBurst(rng, f.At+f.For, 5*time.Second))
 	}
-	p.drawLostSite(rng)
+	p.drawLostDatacentre(rng)
 }
 
 // cutsPerHour is the number of cuts of the link.
 const cutsPerHour = 6
 
-// siteState is a site as the nodes use it: the newest stamp that any of them has used, with its layouts.
-type siteState struct {
-	name       string
+// datacentreState is a datacentre as the nodes use it: the newest stamp that any of them has used, with its layouts.
+type datacentreState struct {
+	id         string
 	stamp      core.Stamp
 	layouts    []*ring.Layout
 	moved      ring.Name // the latest layout to which reads have moved
@@ -104,28 +104,28 @@ type siteState struct {
 	gone       bool      // the datacentre was removed
 }
 
-// noteSite handles a view of a node that may belong to another site than before. The stamps of two sites cannot be compared.
-func (w *facts) noteSite(p *process, v *core.View) {
-	at := slices.IndexFunc(w.sites, func(s siteState) bool { return s.name == v.Site })
+// noteDatacentre handles a view of a node that may belong to another datacentre than before. The stamps of two datacentres cannot be compared.
+func (w *facts) noteDatacentre(p *process, v *core.View) {
+	at := slices.IndexFunc(w.datacentres, func(s datacentreState) bool { return s.id == v.HomeID })
 	if at < 0 {
-		at = len(w.sites)
-		w.sites = append(w.sites, siteState{name: v.Site, gone: true})
+		at = len(w.datacentres)
+		w.datacentres = append(w.datacentres, datacentreState{id: v.HomeID, gone: true})
 	}
-	if w.sites[at].gone {
-		w.foundSite(at, w.sourceOf(v, at))
+	if w.datacentres[at].gone {
+		w.foundDatacentre(at, w.sourceOf(v, at))
 	}
-	if at == p.site {
+	if at == p.home {
 		return
 	}
-	w.trace.printf(w.now, "%v belongs to site %q", p.id, v.Site)
-	p.site, p.stamp, p.lostDisk.newestStamp = at, core.Stamp{}, core.Stamp{}
-	w.lossEvents++ // reads and writes that are under way use the owners of either site
+	w.trace.printf(w.now, "%v belongs to datacentre %q", p.id, v.HomeID)
+	p.home, p.stamp, p.lostDisk.newestStamp = at, core.Stamp{}, core.Stamp{}
+	w.lossEvents++ // reads and writes that are under way use the owners of either datacentre
 }
 
-// foundSite notes that a new site begins. It copies from enough owners that have what reads in the site from had to find.
-func (w *facts) foundSite(at, from int) {
-	w.report.Stats.Sites.Divided++
-	w.sites[at] = siteState{name: w.sites[at].name}
+// foundDatacentre notes that a new datacentre begins. It copies from enough owners that have what reads in the source had to find.
+func (w *facts) foundDatacentre(at, from int) {
+	w.report.Stats.Datacentres.Divided++
+	w.datacentres[at] = datacentreState{id: w.datacentres[at].id}
 	for _, k := range w.history.keys {
 		for n := range k.strict[from] {
 			k.strict[at][n] = k.strict[from][n].Clone()
@@ -133,30 +133,30 @@ func (w *facts) foundSite(at, from int) {
 	}
 }
 
-// sourceOf returns the site whose owners answer reads in a view of the site at. While a new site copies its data, these are
-// the owners in the site from which it copies.
+// sourceOf returns the datacentre whose owners answer reads in a view of the datacentre at. While a new datacentre copies its data,
+// these are the owners in the datacentre from which it copies.
 func (w *facts) sourceOf(v *core.View, at int) int {
 	if len(v.Layouts.Live) < 2 {
 		return at
 	}
 	for _, m := range v.Layouts.Reading().Members() {
-		if q := w.nodes[peerIndex(m.ID)]; !w.crossesLink(q.index, peerIndex(v.Self)) || q.site == at {
+		if q := w.nodes[peerIndex(m.ID)]; !w.crossesLink(q.index, peerIndex(v.Self)) || q.home == at {
 			return at
 		}
 	}
-	return w.nodes[peerIndex(v.Layouts.Reading().Members()[0].ID)].site
+	return w.nodes[peerIndex(v.Layouts.Reading().Members()[0].ID)].home
 }
 
-// readSite returns the site whose owners answer the requests of a node.
-func (w *facts) readSite(p *process) int {
+// readDatacentre returns the datacentre whose owners answer the requests of a node.
+func (w *facts) readDatacentre(p *process) int {
 	if p.view == nil {
-		return p.site
+		return p.home
 	}
-	return w.sourceOf(p.view, p.site)
+	return w.sourceOf(p.view, p.home)
 }
 
-// hasSites reports whether the datacentres go on without each other. It remains so until one is removed.
-func (w *facts) hasSites() bool {
+// areDatacentresApart reports whether the datacentres go on without each other. It remains so until one is removed.
+func (w *facts) areDatacentresApart() bool {
 	if w.apart || !w.divided {
 		return w.apart
 	}
@@ -169,10 +169,10 @@ func (w *facts) hasSites() bool {
 	return true
 }
 
-// isApart reports whether the layout of a node has only nodes of its datacentre, and it knows the other site.
+// isApart reports whether the layout of a node has only nodes of its datacentre, and it knows the other one.
 func (w *facts) isApart(p *process) bool {
 	l := p.view.Layouts
-	return len(l.Live) == 1 && len(p.view.Sites) > 0 &&
+	return len(l.Live) == 1 && len(p.view.OtherDatacentres) > 0 &&
 		!slices.ContainsFunc(l.Live[0].Members(), func(m ring.Member) bool { return w.crossesLink(p.index, peerIndex(m.ID)) })
 }
 
@@ -216,7 +216,7 @@ func (w *facts) linkWorks(a, b *process, since time.Duration) bool {
 }
 
 // isLinkFault reports whether a fault affects only the link. It disturbs no request in a divided cluster.
-func (w *facts) isLinkFault(f *Fault) bool { return f.Kind == Cut && w.hasSites() }
+func (w *facts) isLinkFault(f *Fault) bool { return f.Kind == Cut && w.areDatacentresApart() }
 
 // divide returns the change that gives each datacentre its own copies.
 func (w *crew) divide() *core.Change {
@@ -233,12 +233,12 @@ func (w *facts) whyUndivided() string {
 	}
 	for p := range w.members() {
 		for _, q := range w.nodes {
-			if q.created && (p.site == q.site) == w.crossesLink(p.index, q.index) {
-				return fmt.Sprintf("%v in %s has site %q, and %v in %s has %q", p.id, w.datacentre(p.id), w.sites[p.site].name, q.id, w.datacentre(q.id), w.sites[q.site].name)
+			if q.created && (p.home == q.home) == w.crossesLink(p.index, q.index) {
+				return fmt.Sprintf("%v in %s has datacentre %q, and %v in %s has %q", p.id, w.datacentre(p.id), w.datacentres[p.home].id, q.id, w.datacentre(q.id), w.datacentres[q.home].id)
 			}
-			if q.created && p.site != q.site {
-				if s := p.view.FindSite(w.sites[q.site].name); s == nil || s.Layouts.Stamp() != q.view.Stamp() {
-					return fmt.Sprintf("%v does not know the layout of %v in site %q", p.id, q.id, w.sites[q.site].name)
+			if q.created && p.home != q.home {
+				if s := p.view.FindDatacentre(w.datacentres[q.home].id); s == nil || s.Layouts.Stamp() != q.view.Stamp() {
+					return fmt.Sprintf("%v does not know the layout of %v in datacentre %q", p.id, q.id, w.datacentres[q.home].id)
 				}
 			}
 		}
@@ -246,24 +246,24 @@ func (w *facts) whyUndivided() string {
 	return ""
 }
 
-// siteLayout is the layout of a site.
-type siteLayout struct {
+// datacentreLayout is the layout of a datacentre.
+type datacentreLayout struct {
 	*ring.Layout
-	site int
+	home int
 }
 
-// finalLayouts returns the layout of each site when the cluster has settled.
-func (w *facts) finalLayouts() (all []siteLayout) {
+// finalLayouts returns the layout of each datacentre when the cluster has settled.
+func (w *facts) finalLayouts() (all []datacentreLayout) {
 	for _, p := range w.nodes {
-		if p.created && !slices.ContainsFunc(all, func(l siteLayout) bool { return l.site == p.site }) {
-			all = append(all, siteLayout{p.view.Layouts.Live[0], p.site})
+		if p.created && !slices.ContainsFunc(all, func(l datacentreLayout) bool { return l.home == p.home }) {
+			all = append(all, datacentreLayout{p.view.Layouts.Live[0], p.home})
 		}
 	}
 	return all
 }
 
-// ownersIn returns the owners of a partition in all sites.
-func ownersIn(all []siteLayout, partition ring.Partition) (owners []id.Node) {
+// ownersIn returns the owners of a partition in all datacentres.
+func ownersIn(all []datacentreLayout, partition ring.Partition) (owners []id.Node) {
 	for _, l := range all {
 		owners = append(owners, l.Owners(partition)...)
 	}
@@ -287,6 +287,6 @@ func (w *workload) moveClient(c *client) {
 		c.datacentre = w.plan.Datacentres[c.index%2]
 	} else if c.places.IntN(20) == 0 || !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && w.datacentre(p.id) == c.datacentre }) {
 		c.datacentre = w.plan.Datacentres[c.places.IntN(2)]
-		w.report.Stats.Sites.Moves++
+		w.report.Stats.Datacentres.Moves++
 	}
 }

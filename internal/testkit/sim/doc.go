@@ -16,7 +16,7 @@
 // whenever the cluster lets a node stop (swap.go).
 //
 // Some clusters have two datacentres with their own copies, and a long link between them (datacentre.go). One of them may
-// be lost whole (lostsite.go).
+// be lost whole (lost_datacentre.go).
 //
 // Run runs a Plan that a seed has drawn. A Cluster has no plan: its caller chooses each request and
 // fault, and moves the time. The laboratory uses it (internal/testkit/lab).

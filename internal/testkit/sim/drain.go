@@ -20,18 +20,18 @@ func (w *crew) operateDrain(o *operator) {
 	givesUp := w.healing || w.now >= o.next
 	switch {
 	case givesUp && !begun:
-		w.report.Stats.Sites.Kept++
+		w.report.Stats.Datacentres.Kept++
 		w.endOperator(o)
 	case !p.up || !p.joined:
 	case givesUp && p.drains():
 		w.sendChange(o, p, &core.Change{Kind: core.CancelChange})
 	case givesUp:
 	case !begun:
-		w.sendChange(o, p, &core.Change{Kind: core.DrainSite, Datacentre: o.datacentre})
-	case !slices.ContainsFunc(nodes, func(q *process) bool { return !q.isDrained() }) && w.mayLoseSite(o):
-		w.report.Stats.Sites.Drained++
-		w.emit(siteDrained{p})
-		w.cutSitePower(o)
+		w.sendChange(o, p, &core.Change{Kind: core.DrainDatacentre, Datacentre: o.datacentre})
+	case !slices.ContainsFunc(nodes, func(q *process) bool { return !q.isDrained() }) && w.mayLoseDatacentre(o):
+		w.report.Stats.Datacentres.Drained++
+		w.emit(datacentreDrained{p})
+		w.cutDatacentrePower(o)
 		o.draining, o.asked = false, 0
 	}
 }

@@ -18,7 +18,7 @@ var (
 // Operators drain datacentres amid all other faults. In ordinary runs, long cuts of the link let few drains finish.
 func TestDrainsLoseNothing(t *testing.T) {
 	long.Only(t)
-	var sum SiteStats
+	var sum DatacentreStats
 	for seed, runs := *drainSeed, 0; runs < *drainRuns; seed++ {
 		p := NewDividedPlan(seed, 15*time.Minute)
 		if !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Drains }) {
@@ -39,7 +39,7 @@ func TestDrainsLoseNothing(t *testing.T) {
 		for _, v := range r.Violations {
 			t.Errorf("-sim.drains 1 -sim.drainseed %d: %v", seed, v)
 		}
-		add(&sum, &r.Stats.Sites)
+		add(&sum, &r.Stats.Datacentres)
 	}
 	t.Log(&sum)
 	if sum.Drained == 0 {

@@ -22,35 +22,35 @@ func (w *workload) drawEach(o *operation) {
 
 func (o *operation) isEach() bool { return o.options.Quorum == core.QuorumEach }
 
-// sitesOf returns the sites in which an operation has had a quorum: that of the nodes which have answered, or all that
+// datacentresOf returns the datacentres in which an operation has had a quorum: that of the nodes which have answered, or all that
 // were apart when it began and still are.
-func (w *facts) sitesOf(o *operation) []int {
-	if !o.isEach() || !o.apart || !w.hasSites() {
+func (w *facts) datacentresOf(o *operation) []int {
+	if !o.isEach() || !o.apart || !w.areDatacentresApart() {
 		return []int{o.answeredIn}
 	}
-	return w.sitesApart()
+	return w.datacentresApart()
 }
 
-// sitesApart returns the sites of all nodes.
-func (w *facts) sitesApart() (sites []int) {
+// datacentresApart returns the datacentres of all nodes.
+func (w *facts) datacentresApart() (datacentres []int) {
 	for _, p := range w.nodes {
-		if p.created && !slices.Contains(sites, p.site) {
-			sites = append(sites, p.site)
+		if p.created && !slices.Contains(datacentres, p.home) {
+			datacentres = append(datacentres, p.home)
 		}
 	}
-	return sites
+	return datacentres
 }
 
 // mustSee returns the mints that a strict operation must find with R=r.
 func (h *history) mustSee(o *operation, r int) (must owed) {
 	if !o.isEach() || !o.apart {
-		return h.mustBeRead(o.key, o.site, r)
+		return h.mustBeRead(o.key, o.home, r)
 	}
-	for _, site := range h.sitesApart() {
-		there := h.mustBeRead(o.key, site, r)
+	for _, dc := range h.datacentresApart() {
+		there := h.mustBeRead(o.key, dc, r)
 		must.mints.AddAll(there.mints)
 		must.exceptions = append(must.exceptions, there.exceptions...)
 	}
-	must.elsewhere = must.mints.Minus(h.mustBeRead(o.key, o.site, r).mints)
+	must.elsewhere = must.mints.Minus(h.mustBeRead(o.key, o.home, r).mints)
 	return must
 }

@@ -73,15 +73,15 @@ type (
 		view *core.View
 	}
 	// readsMoved is the first view in which the new owners answer reads.
-	readsMoved struct{ to siteLayout }
-	// lagReported is what a shard reports about the replication between sites.
+	readsMoved struct{ to datacentreLayout }
+	// lagReported is what a shard reports about the replication between datacentres.
 	lagReported struct {
 		by    *process
 		view  *core.View
 		links []core.Link
 	}
-	// siteDrained is a node whose datacentre an operator is about to stop, because the status allows it.
-	siteDrained struct{ node *process }
+	// datacentreDrained is a node whose datacentre an operator is about to stop, because the status allows it.
+	datacentreDrained struct{ node *process }
 	// shardStepped is a step of a shard.
 	shardStepped struct{ of *process }
 	// sent is a message to a node.
@@ -201,9 +201,9 @@ type (
 // Events after the last fault.
 type (
 	// settled is a cluster that has nothing more to do. No read has repaired a key since.
-	settled struct{ layouts []siteLayout }
+	settled struct{ layouts []datacentreLayout }
 	// allRead is a settled cluster after each key was read from all its owners.
-	allRead struct{ layouts []siteLayout }
+	allRead struct{ layouts []datacentreLayout }
 	// keyMerged is the merge of all replicas of a key at that time.
 	keyMerged struct {
 		key            *keyHistory

@@ -23,11 +23,11 @@ type facts struct {
 	now    time.Duration
 	nodes  []*process
 
-	sites      []siteState   // the undivided cluster first
-	apart      bool          // since then the datacentres go on without each other
-	siteLost   bool          // a datacentre was lost whole
-	linkHealed time.Duration // when the last cut of the link has ended
-	divided    bool          // an operator has given each datacentre its own copies
+	datacentres    []datacentreState // the undivided cluster first
+	apart          bool              // since then the datacentres go on without each other
+	datacentreLost bool              // a datacentre was lost whole
+	linkHealed     time.Duration     // when the last cut of the link has ended
+	divided        bool              // an operator has given each datacentre its own copies
 	faultState
 	operators []*operator
 	trouble   *trouble
@@ -59,7 +59,7 @@ type faultState struct {
 
 func newFacts(plan *Plan, trace io.Writer) *facts {
 	w := &facts{
-		plan: plan, report: &Report{Plan: plan}, trace: newTracer(plan, trace), sites: make([]siteState, 1),
+		plan: plan, report: &Report{Plan: plan}, trace: newTracer(plan, trace), datacentres: make([]datacentreState, 1),
 		finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),
 		queues: queues{emptySince: map[*process]time.Duration{}, beginBy: map[*write]time.Duration{}},
 	}

@@ -40,8 +40,8 @@ type keyHistory struct {
 
 	// acked has the mints of acknowledged writes, by their W.
 	acked [maxReplicas + 1]audit.Set
-	// strict has those of acked for which only owners have voted, by site.
-	strict [maxSites][maxReplicas + 1]audit.Set
+	// strict has those of acked for which only owners have voted, by datacentre.
+	strict [maxDatacentreIDs][maxReplicas + 1]audit.Set
 	// observed has the mints that reads have returned.
 	observed      audit.Set
 	blockingReads blockingReads
@@ -79,7 +79,7 @@ const maxReplicas = 5
 type mint struct {
 	dot       version.Dot
 	write     *write
-	site      int           // whose owners had to answer the node that minted it
+	home      int           // whose owners had to answer the node that minted it
 	index     int           // among the mints of one execution of the write
 	record    uint64        // number of the record in which it was first stored, which names the execution
 	minted    time.Duration // when
@@ -301,7 +301,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		h.failUnless(wr.mayBeLate, lateWrite, "late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
 	}
 	m := mint{
-		dot: v.Dot, write: wr, site: h.readSite(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
+		dot: v.Dot, write: wr, home: h.readDatacentre(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
 		setsEnd: v.Kind == version.Expiry && !v.IsLink(),
 	}

@@ -36,9 +36,9 @@ func (w *facts) mayBeFormerHolder(p *process) bool {
 	return w.mayLimit && w.hasNewerLayouts(p, p.lostDisk.firstStamp)
 }
 
-// hasNewerLayouts reports whether a node in the site of p has used layouts after those with this stamp.
+// hasNewerLayouts reports whether a node in the datacentre of p has used layouts after those with this stamp.
 func (w *facts) hasNewerLayouts(p *process, stamp core.Stamp) bool {
-	return slices.ContainsFunc(w.nodes, func(q *process) bool { return q.site == p.site && stamp.Older(q.stamp) })
+	return slices.ContainsFunc(w.nodes, func(q *process) bool { return q.home == p.home && stamp.Older(q.stamp) })
 }
 
 // isReleasedOldCopy reports whether a node has an old copy of its disk, and is no holder of a key in a view.

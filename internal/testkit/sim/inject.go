@@ -106,7 +106,7 @@ func (w *injector) applyFault(i int, f *Fault) (affected bool) {
 	case Upgrade:
 		return w.upgrade(i, f.Nodes)
 	case Lose:
-		return w.crew.loseSite(i, f)
+		return w.crew.loseDatacentre(i, f)
 	case Grow:
 		for range f.Count {
 			affected = w.startNextNode() || affected
@@ -183,7 +183,7 @@ func (w *facts) undisturbedSince(since time.Duration) bool {
 	if w.manual {
 		return false // the faults are in no plan
 	}
-	if w.plan.Datacentres != nil && !w.hasSites() {
+	if w.plan.Datacentres != nil && !w.areDatacentresApart() {
 		return false // requests cross the link, which loses messages
 	}
 	disturbs := func(i int) bool { return !w.isLinkFault(&w.plan.Faults[i]) }

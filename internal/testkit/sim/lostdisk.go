@@ -389,8 +389,8 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 // layoutsInUse returns the layouts that any running node uses, and the newest ones.
 func (w *facts) layoutsInUse() []*ring.Layout {
 	var all []*ring.Layout
-	for i := range w.sites {
-		all = append(all, w.sites[i].layouts...)
+	for i := range w.datacentres {
+		all = append(all, w.datacentres[i].layouts...)
 	}
 	for _, p := range w.nodes {
 		if p.up && p.view != nil {

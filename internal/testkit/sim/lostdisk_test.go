@@ -145,7 +145,7 @@ func TestStrictReadAfterLostDisk(t *testing.T) {
 	s.acked(o, dot)
 	first, second := s.w.nodes[0], s.w.nodes[1]
 	first.durable[s.k.index], second.durable[s.k.index] = set, set
-	s.w.sites[0].layouts = append(s.w.sites[0].layouts, s.layout)
+	s.w.datacentres[0].layouts = append(s.w.datacentres[0].layouts, s.layout)
 	expect := func(when string, want int) {
 		t.Helper()
 		s.allowExcuses()

@@ -40,8 +40,8 @@ type operator struct {
 	old    diskCopy      // the disk of a removed node
 	within time.Duration // time until the node returns
 	force  bool          // writes may be lost
-	// The site with the index site had made this many decisions when the node was told to leave.
-	site    int
+	// The datacentre with the index datacentre had made this many decisions when the node was told to leave.
+	home    int
 	decided uint64
 	// datacentre is the one that was lost, or whose nodes are asked to cancel.
 	datacentre string
@@ -234,14 +234,14 @@ func (w *crew) changeAnswered(p *process, r *core.Reply) {
 		return
 	}
 	kind := r.Request.Change.Kind
-	ofDrain := o.kind == Lose && (kind == core.DrainSite || kind == core.CancelChange) // its operator looks at the status
+	ofDrain := o.kind == Lose && (kind == core.DrainDatacentre || kind == core.CancelChange) // its operator looks at the status
 	if ofDrain || o.state != opAsking && o.kind != Lose {
 		return
 	}
 	w.lastDisturbance = w.now
 	switch o.kind {
 	case Leave:
-		o.state, o.site, o.decided = opLeaving, p.site, p.ctl.control.Status().Decisions.Number
+		o.state, o.home, o.decided = opLeaving, p.home, p.ctl.control.Status().Decisions.Number
 	case Remove:
 		w.removeNode(o)
 	case Swap:
@@ -292,7 +292,7 @@ func (w *crew) stopIfLeft(o *operator) {
 		w.takeAway(o)
 		return
 	}
-	knows := p.site != o.site || st.Decisions.Number >= o.decided // a new site counts its decisions from 1
+	knows := p.home != o.home || st.Decisions.Number >= o.decided // a new datacentre counts its decisions from 1
 	if knows && !st.Decisions.IsLeaving(decision.Disk{Node: p.id, Instance: p.instance}) {
 		w.endOperator(o)
 	}
@@ -345,7 +345,7 @@ func (w *crew) returnNode(o *operator) {
 	o.state = opReturning
 	w.report.Stats.Operators.Returned++
 	w.lastDisturbance = w.now
-	if w.rng.IntN(2) == 0 || w.sites[p.site].gone && w.isSeedOfNewNode(p) {
+	if w.rng.IntN(2) == 0 || w.datacentres[p.home].gone && w.isSeedOfNewNode(p) {
 		w.start(p)
 		return
 	}
@@ -367,7 +367,7 @@ func (w *crew) returnOldDisk(o *operator) {
 	p.disk.replace(o.old.data)
 	// The cluster may have removed only an earlier disk of the node. The removal of a datacentre concerns all its disks, also
 	// those that the others have never heard of.
-	p.outsider = w.sites[p.site].gone || w.isDiskRemoved(p.instance)
+	p.outsider = w.datacentres[p.home].gone || w.isDiskRemoved(p.instance)
 	w.start(p)
 	p.created = !p.outsider
 }

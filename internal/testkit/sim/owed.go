@@ -36,19 +36,19 @@ func (w *facts) due(o owed) audit.Set {
 	return o.mints
 }
 
-// mustBeRead returns the acknowledged mints that a strict read with R=r must find in a site, because its owners overlap with those of
-// the write.
-func (h *history) mustBeRead(k *keyHistory, site, r int) (must owed) {
+// mustBeRead returns the acknowledged mints that a strict read with R=r must find in a datacentre, because its owners overlap with
+// those of the write.
+func (h *history) mustBeRead(k *keyHistory, dc, r int) (must owed) {
 	h.updateKeyRestored(k)
 	p := h.plan
 	var small audit.Set
-	for n := max(p.N-r+1, 1); n < len(k.strict[site]); n++ {
-		must.mints.AddAll(k.strict[site][n])
+	for n := max(p.N-r+1, 1); n < len(k.strict[dc]); n++ {
+		must.mints.AddAll(k.strict[dc][n])
 		if n < p.W {
-			small.AddAll(k.strict[site][n])
+			small.AddAll(k.strict[dc][n])
 		}
 	}
-	if h.sites[site].movedInUse { // a layout change waits only for as many old owners as the configured R and W need
+	if h.datacentres[dc].movedInUse { // a layout change waits only for as many old owners as the configured R and W need
 		if r < p.R {
 			small.AddAll(must.mints)
 		}
@@ -69,13 +69,13 @@ func (h *history) mustSurvive(k *keyHistory) (mints audit.Set) {
 
 // stillOwed returns what an operation had to find when it began, if it has got a whole quorum in the same datacentre.
 func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
-	if isReduced(r) || o.answeredIn != o.site {
+	if isReduced(r) || o.answeredIn != o.home {
 		return owed{}
 	}
 	if o.byOldLayout {
 		must.except(must.mints, recentCopy)
 	}
-	if o.apart && w.siteLost && !w.apart { // the other datacentre was lost and removed while the operation ran
+	if o.apart && w.datacentreLost && !w.apart { // the other datacentre was lost and removed while the operation ran
 		must.except(must.elsewhere, allDisksLost)
 	}
 	return must

@@ -152,7 +152,7 @@ func NewPlan(seed uint64, length time.Duration) *Plan { return newPlan(seed, len
 
 func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	p := &Plan{Seed: seed, Length: length}
-	sites := core.Stream(seed, "sim/sites")
+	datacentres := core.Stream(seed, "sim/sites")
 	p.drawCluster(core.Stream(seed, "sim/cluster"))
 	p.drawClients(core.Stream(seed, "sim/clients"))
 	p.AntiEntropy = pick(core.Stream(seed, "sim/anti-entropy"), 10*time.Second, 30*time.Second, time.Minute, time.Minute, 0)
@@ -161,7 +161,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	p.drawAdmission(core.Stream(seed, "sim/admission"))
 	p.drawCalls(core.Stream(seed, "sim/calling"))
 	if divided {
-		p.drawSites(sites)
+		p.drawDatacentres(datacentres)
 	}
 	p.drawFaults(core.Stream(seed, "sim/faults"))
 	p.drawBursts(core.Stream(seed, "sim/bursts"))
@@ -174,7 +174,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	p.drawTypes(core.Stream(seed, "sim/types"))
 	p.drawCommands(core.Stream(seed, "sim/commands"))
 	if divided {
-		p.drawLink(sites)
+		p.drawLink(datacentres)
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
 	p.drawSlices(core.Stream(seed, "sim/slices"))

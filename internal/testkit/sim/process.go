@@ -52,7 +52,7 @@ type process struct {
 	starts   int
 	start    uint64 // random number of the latest process
 	joined   bool   // it belongs to the cluster
-	site     int    // index of the node's site
+	home     int    // index of the node's datacentre
 	joinedAt time.Duration
 	// outsider is set while the process runs on a disk that was removed from the cluster, and
 	// nextInstance is the instance of its next disk.
@@ -139,30 +139,30 @@ func (w *world) noteView(p *process, v *core.View) {
 		w.trace.printf(w.now, "%v has joined", p.id)
 	}
 	p.agreed = v.Agreed
-	w.noteSite(p, v)
-	stamp, site := v.Stamp(), &w.sites[p.site]
+	w.noteDatacentre(p, v)
+	stamp, dc := v.Stamp(), &w.datacentres[p.home]
 	if stamp.Older(p.stamp) {
 		w.fail("layouts", "%v goes back from layout %v to %v", p.id, p.stamp, stamp)
 	}
 	before := p.stamp
 	p.stamp = stamp
 	w.noteLayoutRegained(p, before)
-	if !site.stamp.Older(stamp) {
+	if !dc.stamp.Older(stamp) {
 		return
 	}
-	if reading := v.ReadLayout().Name(); reading.Compare(site.moved) < 0 {
-		w.fail("layouts", "%v wins with %v and reads by %v, although reads have moved to %v", p.id, stamp, reading, site.moved)
+	if reading := v.ReadLayout().Name(); reading.Compare(dc.moved) < 0 {
+		w.fail("layouts", "%v wins with %v and reads by %v, although reads have moved to %v", p.id, stamp, reading, dc.moved)
 	}
-	site.stamp, site.layouts = stamp, v.Layouts.Live
+	dc.stamp, dc.layouts = stamp, v.Layouts.Live
 	switch stamp.Phase {
 	case core.PhaseCopy:
 		w.faults.fireTrigger(onCopy, p, w.triggerDelay())
 		w.faults.failBystanders(p, v.Layouts.Live[0], v.Layouts.Live[1])
 	case core.PhaseMoved:
-		site.moved, site.movedInUse = stamp.Layout, w.history.records > 0
+		dc.moved, dc.movedInUse = stamp.Layout, w.history.records > 0
 		w.countBystanders(v.Layouts.Live[0], v.Layouts.Live[1])
 		w.faults.fireTrigger(onMoved, p, w.triggerDelay())
-		w.emit(readsMoved{siteLayout{v.Layouts.Live[1], p.site}})
+		w.emit(readsMoved{datacentreLayout{v.Layouts.Live[1], p.home}})
 	case core.PhaseDone:
 		w.report.Stats.LayoutChanges++
 	case core.PhaseNone:

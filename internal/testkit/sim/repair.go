@@ -28,11 +28,11 @@ func (p *Plan) drawRepair(rng *rand.Rand) {
 // commonLayout returns the layout that all event loops of all members use, or nil during a
 // layout change. A layout never returns after it has changed.
 func (w *facts) commonLayout() *ring.Layout {
-	if len(w.sites) > 1 {
-		return nil // each site has its own one
+	if len(w.datacentres) > 1 {
+		return nil // each datacentre has its own one
 	}
 	var l *ring.Layout
-	newest := w.sites[0].stamp
+	newest := w.datacentres[0].stamp
 	for _, p := range w.nodes {
 		if !p.created || !p.joined {
 			continue

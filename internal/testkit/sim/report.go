@@ -91,7 +91,7 @@ type Stats struct {
 
 	Transactions TransactionStats
 	Operators    OperatorStats
-	Sites        SiteStats
+	Datacentres  DatacentreStats
 	Breakers     BreakerStats
 	Hints        HintStats
 	Space        SpaceStats
@@ -333,7 +333,7 @@ func (s *Stats) String() string {
 	line("restores", "%d keys in acknowledged slices, %d in those with an unknown outcome, %d sent alone", s.Restores.Sliced, s.Restores.Unknown, s.Restores.Single)
 	line("ingests", "%d with %d records; a shard waited for %d, and crashes lost %d", s.Ingests.Begun, s.Ingests.Records, s.Ingests.Awaited, s.Ingests.Lost)
 	line("operators", "%v", &s.Operators)
-	line("datacentres", "%v", &s.Sites)
+	line("datacentres", "%v", &s.Datacentres)
 	line("trees", "%d exchanges, %d partitions differed, %d keys repaired; %d trees built, %d saved, %d loaded; %d clusters settled with different owners, which were equal within %v",
 		s.Trees.Exchanges, s.Trees.Differing, s.Trees.Repaired, s.Trees.Built, s.Trees.Saved, s.Trees.Loaded, s.Trees.Diverged, s.Trees.ConvergeTime.Round(time.Second))
 	line("read repair", "%d sets sent, %d own replicas repaired, %d dropped; %d blocking gets, %d of them waited; %d gets after a blocking get",

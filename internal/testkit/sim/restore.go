@@ -47,7 +47,7 @@ func (w *workload) startRestore(c *client) {
 			w.noteBegin(o)
 			a := w.newAttempt(o, p, arrives)
 			w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
-			o.site = w.readSite(p)
+			o.home = w.readDatacentre(p)
 			w.noteEarlier(o)
 			slice = append(slice, a)
 		}

@@ -99,7 +99,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		w.noteBegin(o)
 		a := w.newAttempt(o, p, arrives)
 		w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
-		o.site = w.readSite(p)
+		o.home = w.readDatacentre(p)
 		w.noteEarlier(o)
 		all = append(all, a)
 	}

@@ -41,9 +41,9 @@ func (w *world) checkEnd() {
 	}
 }
 
-// checkLayouts returns the layout that all nodes of each site use. It returns nil and reports a violation if
+// checkLayouts returns the layout that all nodes of each datacentre use. It returns nil and reports a violation if
 // there is none.
-func (w *world) checkLayouts() []siteLayout {
+func (w *world) checkLayouts() []datacentreLayout {
 	if why := w.whyUnsettled(); why != "" {
 		w.fail("convergence", "%v after all faults have ended: %s", w.now-w.healedAt, why)
 		return nil
@@ -91,17 +91,17 @@ func (w *facts) whyUnsettled() string {
 	if i := slices.IndexFunc(w.nodes, w.isAway); i >= 0 {
 		return fmt.Sprintf("%v has not returned", w.nodes[i].id)
 	}
-	var firsts [maxSites]*core.View
-	var members [maxSites]int
+	var firsts [maxDatacentreIDs]*core.View
+	var members [maxDatacentreIDs]int
 	for p := range w.members() {
 		if !p.up || p.view == nil || !p.joined {
 			return fmt.Sprintf("%v is not in the cluster", p.id)
 		}
-		members[p.site]++
-		if firsts[p.site] == nil {
-			firsts[p.site] = p.view
+		members[p.home]++
+		if firsts[p.home] == nil {
+			firsts[p.home] = p.view
 		}
-		first := firsts[p.site]
+		first := firsts[p.home]
 		switch stamp := p.view.Stamp(); {
 		case stamp != first.Stamp():
 			return fmt.Sprintf("%v uses layout %v, %v uses %v", p.id, stamp, first.Self, first.Stamp())

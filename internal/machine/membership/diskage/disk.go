@@ -198,12 +198,12 @@ func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool
 	return ask
 }
 
-// countConfirmations returns how many members of this site have confirmed the disk, and how many must: half of the
-// others, but at most maxConfirmations. Another site may be cut off for long (scenario site-disk).
+// countConfirmations returns how many members of this datacentre have confirmed the disk, and how many must: half of the
+// others, but at most maxConfirmations. Another datacentre may be cut off for long (scenario datacentre-disk).
 func (d *Disk) countConfirmations() (have, needed int) {
 	others := 0
 	for _, p := range d.roster.Peers {
-		if p.Record.Site != d.roster.Self.Site && !bug.On(bug.CountAllSites) {
+		if p.Record.HomeID != d.roster.Self.HomeID && !bug.On(bug.CountAllSites) {
 			continue
 		}
 		others++

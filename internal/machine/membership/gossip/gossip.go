@@ -80,7 +80,7 @@ func (g *Gossip) exchangeWith(p *roster.Peer) *exchange {
 	return x
 }
 
-// ForgetSent forgets which layouts and decisions were sent, because this node has entered another site.
+// ForgetSent forgets which layouts and decisions were sent, because this node has entered another datacentre.
 func (g *Gossip) ForgetSent() {
 	for _, x := range g.exchanges {
 		x.sentLayouts, x.sentDecisions = core.Stamp{}, 0

@@ -120,7 +120,7 @@ func (g *Gossip) MessageTimeout() time.Duration {
 
 // OwnRecord returns a message with this node's own record only.
 func (g *Gossip) OwnRecord(cluster uint64) core.GossipState {
-	return core.GossipState{Cluster: cluster, Site: g.roster.Self.Site, Sites: g.topology.Versions(), Members: []core.Member{g.roster.Self}}
+	return core.GossipState{Cluster: cluster, DatacentreID: g.roster.Self.HomeID, Datacentres: g.topology.Versions(), Members: []core.Member{g.roster.Self}}
 }
 
 // State returns what each request to a member contains: this node's own record, the
@@ -143,8 +143,8 @@ func (g *Gossip) ReplyState(now core.Now, e *core.Envelope, asked *core.GossipSt
 	}
 	state.Members = g.roster.AppendRecords(state.Members, g.roster.Requested(asked.Wants))
 	known, decided := e.Stamp, asked.Decided
-	if sender.Site != g.roster.Self.Site {
-		known, decided = topology.VersionOf(asked.Sites, g.roster.Self.Site)
+	if sender.HomeID != g.roster.Self.HomeID {
+		known, decided = topology.VersionOf(asked.Datacentres, g.roster.Self.HomeID)
 	}
 	if known.Older(g.topology.Published.Stamp()) {
 		state.Layouts = g.topology.Published
@@ -152,6 +152,6 @@ func (g *Gossip) ReplyState(now core.Now, e *core.Envelope, asked *core.GossipSt
 	if decided < g.topology.Decisions.Number {
 		state.Decisions = g.topology.Decisions
 	}
-	g.topology.AddNews(&state, asked, &core.SiteVersion{Name: sender.Site, Stamp: e.Stamp, Decided: asked.Decided})
+	g.topology.AddNews(&state, asked, &core.DatacentreVersion{ID: sender.HomeID, Stamp: e.Stamp, Decided: asked.Decided})
 	return state
 }

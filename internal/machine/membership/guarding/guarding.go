@@ -1,8 +1,8 @@
 // Package guarding decides which disks vote on guarded keys, and with which one this node does.
 //
-// The first site decides on each decision.Guard, and every node goes by the newest one that it has heard of. There is
-// none until a request needs one, or until the other sites could do without the first one. From then on it follows
-// the newest layouts of all sites and the disks of their members:
+// The first datacentre decides on each decision.Guard, and every node goes by the newest one that it has heard of. There is
+// none until a request needs one, or until the other datacentres could do without the first one. From then on it follows
+// the newest layouts of all datacentres and the disks of their members:
 //
 //  1. A guard gets the wanted group as its second one. A later wish replaces this group, or removes it again.
 //  2. When the new owners have copied their partitions, the next guard has only the second group.
@@ -26,7 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// takeoverGap is by how much the number grows when another site has become the first. The removed one may have decided on
+// takeoverGap is by how much the number grows when another datacentre has become the first. The removed one may have decided on
 // guards that no other has heard of.
 const takeoverGap = 16
 
@@ -118,7 +118,7 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	now := g.Newest.Guard
 	number := now.NameOrZero().Number + 1
 	unused := now == nil && needed == 0 && !g.mustPrepare()
-	if unused || !g.topology.IsFirstSite() || g.topology.LacksSite() || g.topology.Agreed() < core.FormatGuarded {
+	if unused || !g.topology.IsFirstDatacentre() || g.topology.LacksDatacentre() || g.topology.Agreed() < core.FormatGuarded {
 		return nil
 	}
 	if now.NameOrZero() != g.topology.Decisions.Guard.NameOrZero() {
@@ -141,17 +141,17 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	}
 }
 
-// mustPrepare reports whether the first guard is due before any request: there are three or more sites, and the others have a
-// majority without this one. They could not decide on it once this site is down (scenario first-lock). Two sites wait for a
-// request, because with a guard, each cut would fail the backups of clusters that never use guarded keys.
+// mustPrepare reports whether the first guard is due before any request: there are three or more datacentres, and the others have a
+// majority without this one. They could not decide on it once this datacentre is down (scenario first-lock). Two datacentres wait for
+// a request, because with a guard, each cut would fail the backups of clusters that never use guarded keys.
 func (g *Guarding) mustPrepare() bool {
 	t := g.topology
 	if len(t.Others) < 2 || t.Agreed() < core.FormatRounds || bug.On(bug.FirstGuardOnDemand) {
 		return false
 	}
 	others := 0
-	for _, site := range t.OthersView() {
-		others += site.Layouts.Newest().OwnerCount()
+	for _, dc := range t.OthersView() {
+		others += dc.Layouts.Newest().OwnerCount()
 	}
 	return others > t.Published.Newest().OwnerCount()
 }
@@ -176,8 +176,8 @@ func (g *Guarding) isCopying(d decision.Disk) bool {
 func (g *Guarding) wanted() *decision.Group {
 	t := g.topology
 	layouts := []*ring.Layout{t.Published.Newest()}
-	for _, site := range t.OthersView() {
-		layouts = append(layouts, site.Layouts.Newest())
+	for _, dc := range t.OthersView() {
+		layouts = append(layouts, dc.Layouts.Newest())
 	}
 	var disks []decision.Disk
 	for _, l := range layouts {

@@ -273,7 +273,7 @@ func (h *Monitor) IsSilent(now core.Now, p *Peer) bool {
 func (p *Peer) View() core.Peer {
 	rec := p.record
 	return core.Peer{
-		ID: rec.ID, Addr: rec.Addr, Site: rec.Site, Instance: rec.Instance, Start: rec.Start,
+		ID: rec.ID, Addr: rec.Addr, HomeID: rec.HomeID, Instance: rec.Instance, Start: rec.Start,
 		Status: p.Status, P95: p.latencies.p95, P99: p.latencies.p99, Trip: p.link.trip, Circuit: p.Circuit(),
 	}
 }

@@ -48,8 +48,8 @@ func (jn *Joiner) AnswerJoiner(now core.Now, e *core.Envelope, joiner core.Membe
 // members as fit into a message.
 func (jn *Joiner) joinState(joiner *core.Member) core.GossipState {
 	state := jn.gossip.OwnRecord(jn.roster.Cluster)
-	state.Site = jn.topology.SiteOf(joiner)
-	state.Layouts, state.Decisions = jn.topology.State(state.Site)
+	state.DatacentreID = jn.topology.HomeOf(joiner)
+	state.Layouts, state.Decisions = jn.topology.State(state.DatacentreID)
 	state.Members = jn.roster.AppendForJoiner(state.Members, joiner.ID)
 	return state
 }

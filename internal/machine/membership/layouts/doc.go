@@ -39,21 +39,21 @@
 // miss a write during a layout change. The number of partitions is fixed when the cluster
 // is formed. A node that is configured with another one, or another N, uses the cluster's.
 //
-// # Sites
+// # Datacentres
 //
-//  1. The division of a cluster is a decision. The next layout of the first site has only the nodes
-//     of its datacentre, and the others give their partitions to them.
-//  2. When a datacentre has enough nodes without partitions, the first site decides that these
-//     found a new site. If they were cut off meanwhile, it decides again. Founders that are
+//  1. The division of a cluster is a decision. The next layout of the first datacentre has only its own
+//     nodes, and the others give their partitions to them.
+//  2. When a datacentre has enough nodes without partitions, the first datacentre decides that these
+//     found it. If they were cut off meanwhile, it decides again. Founders that are
 //     removed, lose their disks or move to another datacentre before the copying begins are left
 //     out.
-//  3. The founders copy all partitions from the owners in the first site. These owners serve the
-//     requests meanwhile, so the first site does not change its layout until then.
-//  4. Later nodes join the site of their datacentre. A node that was off meanwhile enters it when
+//  3. The founders copy all partitions from the owners in the first datacentre. These owners serve the
+//     requests meanwhile, so the first datacentre does not change its layout until then.
+//  4. Later nodes join their datacentre directly. A node that was off meanwhile enters it when
 //     it has heard of the division.
 //
-// When a site is removed, its members set their data aside and join again as new nodes. So do nodes
-// of other datacentres that waited in this site for copies of their own. The oldest site that
+// When a datacentre is removed, its members set their data aside and join again as new nodes. So do nodes
+// of other datacentres that waited in this datacentre for copies of their own. The oldest datacentre that
 // remains is the first one. Only this one adds datacentres and begins rounds of forgetting. Gossip
-// carries layouts and decisions to all nodes, but stamps are compared only within a site.
+// carries layouts and decisions to all nodes, but stamps are compared only within a datacentre.
 package layouts

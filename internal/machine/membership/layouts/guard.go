@@ -51,12 +51,12 @@ func silentSources(st *core.ClusterStatus) (all []core.Wait) {
 	return all
 }
 
-// deciders returns who must decide on the next guard: a member of the first site, or its silent members if the others are
+// deciders returns who must decide on the next guard: a member of the first datacentre, or its silent members if the others are
 // too few.
 func deciders(st *core.ClusterStatus) []core.Wait {
 	first := st.Layouts.Newest()
-	if self := st.Member(st.Self); self != nil && len(st.Sites) > 0 && st.Sites[0].Name < self.Site {
-		first = st.Sites[0].Layouts.Newest()
+	if self := st.Member(st.Self); self != nil && len(st.OtherDatacentres) > 0 && st.OtherDatacentres[0].ID < self.HomeID {
+		first = st.OtherDatacentres[0].Layouts.Newest()
 	}
 	var alive, silent []core.Wait
 	for _, member := range first.Members() {
@@ -74,12 +74,12 @@ func deciders(st *core.ClusterStatus) []core.Wait {
 	return silent
 }
 
-// WaitsForOtherSite reports whether guarded keys cannot move because a member of another site is dead.
-func WaitsForOtherSite(st *core.ClusterStatus) bool {
+// WaitsForOtherDatacentre reports whether guarded keys cannot move because a member of another datacentre is dead.
+func WaitsForOtherDatacentre(st *core.ClusterStatus) bool {
 	self := st.Member(st.Self)
 	return self != nil && slices.ContainsFunc(GuardedWaits(st), func(w core.Wait) bool {
 		m := st.Member(w.Node)
-		return m.Status == core.Dead && m.Site != self.Site
+		return m.Status == core.Dead && m.HomeID != self.HomeID
 	})
 }
 
@@ -87,7 +87,7 @@ func WaitsForOtherSite(st *core.ClusterStatus) bool {
 // after which it may return with an empty disk.
 //
 // A partition that has a majority must keep it. One that has none, as during a cut, must keep a majority of the owners in
-// the member's site. The other sites follow the same rule, so together they have a majority when the cut ends.
+// the member's datacentre. The other datacentres follow the same rule, so together they have a majority when the cut ends.
 func GuardedNeed(st *core.ClusterStatus, n id.Node, forGood bool) string {
 	for p := range ring.Partition(st.Guard.Partitions()) {
 		available := !slices.ContainsFunc(st.Guard.Live, func(g *decision.Group) bool { return !hasMajority(st, g, p) })
@@ -97,7 +97,7 @@ func GuardedNeed(st *core.ClusterStatus, n id.Node, forGood bool) string {
 			}
 			owners, harm := g.Owners(p), "would lose their majority"
 			if !available {
-				owners, harm = siteOwners(g, n, p), "have no majority at present, and might never get one back"
+				owners, harm = datacentreOwners(g, n, p), "have no majority at present, and might never get one back"
 			}
 			if why := missingVotes(st, owners, n, forGood); why != "" {
 				return fmt.Sprintf("guarded keys %s without %s, because %s", harm, n, why)
@@ -118,8 +118,8 @@ func hasMajority(st *core.ClusterStatus, g *decision.Group, p ring.Partition) bo
 	return votes >= g.Majority(p)
 }
 
-// siteOwners returns the owners of a partition in the site of one of them.
-func siteOwners(g *decision.Group, n id.Node, p ring.Partition) []decision.Disk {
+// datacentreOwners returns the owners of a partition in the datacentre of one of them.
+func datacentreOwners(g *decision.Group, n id.Node, p ring.Partition) []decision.Disk {
 	l := g.Layouts[slices.IndexFunc(g.Layouts, func(l *ring.Layout) bool { return l.Owns(n, p) })]
 	return slices.DeleteFunc(slices.Clone(g.Owners(p)), func(d decision.Disk) bool { return !l.Owns(d.Node, p) })
 }
@@ -151,10 +151,10 @@ func missingVotes(st *core.ClusterStatus, owners []decision.Disk, n id.Node, for
 }
 
 // mayTakeVoteAway reports whether this node may leave although it votes on guarded keys. Usually it stays until they have
-// moved, but it does not wait for another site unless they need it.
+// moved, but it does not wait for another datacentre unless they need it.
 func (pl *Planner) mayTakeVoteAway() bool {
 	t, self := pl.topology, pl.roster.Self
-	st := &core.ClusterStatus{Self: self.ID, Layouts: t.Published, Sites: t.OthersView(), Decisions: t.Decisions}
+	st := &core.ClusterStatus{Self: self.ID, Layouts: t.Published, OtherDatacentres: t.OthersView(), Decisions: t.Decisions}
 	t.AnyDecisions(func(s *decision.State) bool {
 		if s.Guard.NameOrZero().Compare(st.Guard.NameOrZero()) > 0 {
 			st.Guard = s.Guard
@@ -166,5 +166,5 @@ func (pl *Planner) mayTakeVoteAway() bool {
 		st.Members = append(st.Members, p.Health.MemberStatus())
 	}
 	slices.SortFunc(st.Members, func(a, b core.MemberStatus) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return WaitsForOtherSite(st) && GuardedNeed(st, self.ID, true) == ""
+	return WaitsForOtherDatacentre(st) && GuardedNeed(st, self.ID, true) == ""
 }

@@ -69,7 +69,7 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 // fewer than R owners of each moving partition would answer them. Owners that were removed are not
 // waited for. For the other partitions, reads by both layouts ask the same owners.
 func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
-	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherSite(old) {
+	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherDatacentre(old) {
 		return true
 	}
 	n := old.OwnerCount()

@@ -21,7 +21,7 @@ type Config struct {
 	LayoutAuto, Spare bool
 }
 
-// Planner creates the next layouts of this node's site. Only its methods change the fields,
+// Planner creates the next layouts of this node's datacentre. Only its methods change the fields,
 // except that the caller stores the reports.
 type Planner struct {
 	Reports []core.ShardReport // the latest one of each shard
@@ -70,7 +70,7 @@ func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
 		pl.wantedSince = now.Mono
 	}
 	if pl.wantedInputs.Update(pl.roster.Revision.Members, t.Revision.Layouts, t.Revision.Decisions) {
-		if wanted := wantedMembers(pl.roster.All(), t.Site, &t.Decisions, t.Layouts.Newest(), pl.cfg.LayoutAuto); !slices.Equal(wanted, pl.wanted) {
+		if wanted := wantedMembers(pl.roster.All(), t.HomeID, &t.Decisions, t.Layouts.Newest(), pl.cfg.LayoutAuto); !slices.Equal(wanted, pl.wanted) {
 			pl.wanted, pl.wantedSince = wanted, now.Mono
 		}
 		pl.satisfied = len(t.Layouts.Live) == 0 || IsWanted(t.Layouts.Live[0], pl.wanted, &t.Decisions)
@@ -136,7 +136,7 @@ func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
 		return core.Never
 	}
 	current := t.Layouts.Live[0]
-	if len(pl.wanted) == 0 || t.FillsSite(current, &t.Decisions) || pl.isBehind(current) {
+	if len(pl.wanted) == 0 || t.FillsDatacentre(current, &t.Decisions) || pl.isBehind(current) {
 		return core.Never
 	}
 	rank := slices.IndexFunc(current.Members(), func(r ring.Member) bool { return r.ID == pl.roster.Self.ID })
@@ -151,7 +151,7 @@ func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
 func (pl *Planner) isBehind(current *ring.Layout) bool {
 	d := &pl.topology.Decisions
 	return d.HasMovedPast(current.Name()) && !bug.On(bug.PlanBehind) && slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
-		return p.Record.Site == pl.topology.Site && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
+		return p.Record.HomeID == pl.topology.HomeID && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
 	})
 }
 

@@ -48,10 +48,10 @@ func IsWanted(l *ring.Layout, wanted []ring.Member, d *decision.State) bool {
 // wantedMembers returns the members that the layout after the current one must have. Nodes
 // that leave are not among them, nor spare nodes that replace no other one. Without auto, only
 // replacements can become members, and the others keep their zones and weights.
-func wantedMembers(all []core.Member, site string, d *decision.State, current *ring.Layout, auto bool) []ring.Member {
+func wantedMembers(all []core.Member, homeID string, d *decision.State, current *ring.Layout, auto bool) []ring.Member {
 	var wanted []ring.Member
 	for _, rec := range all {
-		if rec.Site != site || d.Home != "" && rec.Datacentre != d.Home {
+		if rec.HomeID != homeID || d.Home != "" && rec.Datacentre != d.Home {
 			continue
 		}
 		replaces := slices.ContainsFunc(d.Leaving, func(l decision.Leaving) bool { return l.Replacement == rec.ID })
@@ -74,14 +74,14 @@ func wantedMembers(all []core.Member, site string, d *decision.State, current *r
 // WantedByStatus returns the members that the next layout must have, by what a node's status shows.
 func WantedByStatus(st *core.ClusterStatus, d *decision.State, current *ring.Layout) []ring.Member {
 	all := make([]core.Member, len(st.Members))
-	site := ""
+	homeID := ""
 	for i, m := range st.Members {
 		all[i] = m.Member
 		if m.ID == st.Self {
-			site = m.Site
+			homeID = m.HomeID
 		}
 	}
-	return wantedMembers(all, site, d, current, !st.FixedMembers)
+	return wantedMembers(all, homeID, d, current, !st.FixedMembers)
 }
 
 // Member returns a member as layouts describe it.

@@ -22,7 +22,7 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decisio
 	switch c.Kind {
 	case core.LeaveNode:
 		a.leave(c.Nodes[0], "")
-	case core.DrainSite:
+	case core.DrainDatacentre:
 		a.drain(c.Datacentre)
 	case core.RemoveNodes:
 		a.remove()
@@ -98,8 +98,8 @@ func (a *applier) note(format string, args ...any) {
 // find returns a member. If there is none with this ID, it refuses the change.
 func (a *applier) find(n id.Node) (core.MemberStatus, bool) {
 	if m := a.st.Member(n); m != nil {
-		if self := a.st.Member(a.st.Self); self != nil && m.Site != self.Site {
-			a.refuse("%s belongs to datacentre %s, whose nodes decide about it; %s", n, m.Datacentre, a.referTo(m.Site))
+		if self := a.st.Member(a.st.Self); self != nil && m.HomeID != self.HomeID {
+			a.refuse("%s belongs to datacentre %s, whose nodes decide about it; %s", n, m.Datacentre, a.referTo(m.HomeID))
 			return core.MemberStatus{}, false
 		}
 		return *m, true

@@ -12,10 +12,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxSiteBytes limits the name of a datacentre with its own copies, like that in the settings of a node.
-const maxSiteBytes = ring.MaxZoneBytes
+// maxDatacentreBytes limits the name of a datacentre with its own copies, like that in the settings of a node.
+const maxDatacentreBytes = ring.MaxZoneBytes
 
-// setCopies changes the number of copies in each datacentre. The first time it divides the cluster into sites.
+// setCopies changes the number of copies in each datacentre. The first time it divides the cluster.
 func (a *applier) setCopies() {
 	all := slices.Clone(a.change.Copies)
 	slices.SortFunc(all, func(x, y core.Copies) int { return strings.Compare(x.Datacentre, y.Datacentre) })
@@ -23,16 +23,16 @@ func (a *applier) setCopies() {
 		switch {
 		case c.Datacentre == "":
 			a.refuse("a datacentre has no name; write for example eu=3,us=3")
-		case len(c.Datacentre) > maxSiteBytes:
-			a.refuse("the name of datacentre %.20s… has %d bytes; at most %d are allowed", c.Datacentre, len(c.Datacentre), maxSiteBytes)
+		case len(c.Datacentre) > maxDatacentreBytes:
+			a.refuse("the name of datacentre %.20s… has %d bytes; at most %d are allowed", c.Datacentre, len(c.Datacentre), maxDatacentreBytes)
 		case !utf8.ValidString(c.Datacentre):
 			a.refuse("the name of datacentre %q is not valid UTF-8", c.Datacentre)
 		case c.Replicas < 1 || c.Replicas > ring.MaxReplicas:
 			a.refuse("%d copies in %s; 1 to %d are allowed", c.Replicas, c.Datacentre, ring.MaxReplicas)
 		case i > 0 && all[i-1].Datacentre == c.Datacentre:
 			a.refuse("datacentre %s is named twice", c.Datacentre)
-		case i == decision.MaxSites:
-			a.refuse("%d datacentres; at most %d are allowed", len(all), decision.MaxSites)
+		case i == decision.MaxDatacentres:
+			a.refuse("%d datacentres; at most %d are allowed", len(all), decision.MaxDatacentres)
 		}
 	}
 	if a.refusal != "" || !a.allPlaced(all) {
@@ -40,7 +40,7 @@ func (a *applier) setCopies() {
 	}
 	if a.state.Home == "" {
 		a.state.Home = a.largestDatacentre(all)
-		a.state.Format = max(a.state.Format, uint32(core.FormatSites))
+		a.state.Format = max(a.state.Format, uint32(core.FormatDatacentres))
 	}
 	for _, c := range all {
 		a.setCopiesOf(c)
@@ -56,14 +56,14 @@ func (a *applier) setCopiesOf(c core.Copies) {
 	}
 	self := a.st.Member(a.st.Self)
 	switch copies, has := a.copiesIn(c.Datacentre); {
-	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
-		a.refuse("%s is a node of %s, and the nodes of the first datacentre decide this; %s", a.st.Self, a.state.Home, a.referTo(a.st.Sites[0].Name))
+	case self == nil || len(a.st.OtherDatacentres) > 0 && a.st.OtherDatacentres[0].ID < self.HomeID:
+		a.refuse("%s is a node of %s, and the nodes of the first datacentre decide this; %s", a.st.Self, a.state.Home, a.referTo(a.st.OtherDatacentres[0].ID))
 	case has && copies != c.Replicas:
 		a.refuse("the nodes of %s decide on its copies; ask one of them", c.Datacentre)
 	case has:
 		a.note("%s has its own copies already", c.Datacentre)
 	default:
-		a.state = a.state.WithSite(decision.Site{Datacentre: c.Datacentre, Replicas: c.Replicas, Quorums: ring.Majority(c.Replicas)})
+		a.state = a.state.WithDatacentre(decision.Datacentre{Name: c.Datacentre, Replicas: c.Replicas, Quorums: ring.Majority(c.Replicas)})
 		if n := a.countIn(c.Datacentre); n < c.Replicas {
 			a.note("%s has %d nodes and needs %d; it gets its copies when it has them", c.Datacentre, n, c.Replicas)
 		}
@@ -72,11 +72,11 @@ func (a *applier) setCopiesOf(c core.Copies) {
 
 // copiesIn returns the number of copies in another datacentre. has is false if it has none of its own yet, or any more.
 func (a *applier) copiesIn(datacentre string) (copies int, has bool) {
-	if s := a.st.SiteIn(datacentre); s != nil {
+	if s := a.st.DatacentreNamed(datacentre); s != nil {
 		return s.Decisions.Replicas, true
 	}
-	s, _ := a.state.FindSite(datacentre)
-	return s.Replicas, len(s.Founders) > 0 && !a.st.IsRemovedSite(s.Name())
+	s, _ := a.state.DatacentreNamed(datacentre)
+	return s.Replicas, len(s.Founders) > 0 && !a.st.IsRemovedDatacentre(s.ID())
 }
 
 // allPlaced reports whether each member belongs to a datacentre that has copies or gets them.
@@ -84,15 +84,15 @@ func (a *applier) allPlaced(all []core.Copies) bool {
 	self := a.st.Member(a.st.Self)
 	for _, m := range a.st.Members {
 		_, removed := a.state.FindRemoved(m.Disk())
-		if removed || a.state.IsLeaving(m.Disk()) || self != nil && m.Site != self.Site {
+		if removed || a.state.IsLeaving(m.Disk()) || self != nil && m.HomeID != self.HomeID {
 			continue
 		}
 		if m.Datacentre == "" {
 			a.refuse("%s has no datacentre; start it with --datacentre", m.ID)
 			return false
 		}
-		_, known := a.state.FindSite(m.Datacentre)
-		known = known || a.st.SiteIn(m.Datacentre) != nil
+		_, known := a.state.DatacentreNamed(m.Datacentre)
+		known = known || a.st.DatacentreNamed(m.Datacentre) != nil
 		if !known && m.Datacentre != a.state.Home && !slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == m.Datacentre }) {
 			a.refuse("%s is in datacentre %s, which would have no copies; name it too, or let the node leave", m.ID, m.Datacentre)
 			return false
@@ -129,14 +129,14 @@ func (a *applier) countIn(datacentre string) (n int) {
 	return n
 }
 
-// removeDatacentre removes a datacentre that is lost for good: its site, with all disks that ever belonged to it, and those
-// of its nodes that wait in this site.
+// removeDatacentre removes a datacentre that is lost for good, with all disks that ever belonged to it, and those
+// of its nodes that wait in this one.
 func (a *applier) removeDatacentre(name string) {
-	lost := a.st.SiteIn(name)
-	site, planned := a.state.FindSite(name)
+	lost := a.st.DatacentreNamed(name)
+	dc, planned := a.state.DatacentreNamed(name)
 	before := len(a.state.Removed)
 	for i := range a.st.Members {
-		if m := &a.st.Members[i]; (m.Datacentre == name || lost != nil && m.Site == lost.Name) && !a.removeWith(m, name, lost) {
+		if m := &a.st.Members[i]; (m.Datacentre == name || lost != nil && m.HomeID == lost.ID) && !a.removeWith(m, name, lost) {
 			return
 		}
 	}
@@ -154,27 +154,27 @@ func (a *applier) removeDatacentre(name string) {
 		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are lost for good", name)
 		return
 	case lost != nil && bug.On(bug.RemovalsEnd):
-		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name})
+		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name})
 	case lost != nil:
-		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name}).WithRemovalsOf(&lost.Decisions)
-		a.state.Format = max(a.state.Format, lost.Decisions.Format) // the other sites have data in this format too
+		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name}).WithRemovalsOf(&lost.Decisions)
+		a.state.Format = max(a.state.Format, lost.Decisions.Format) // the other datacentres have data in this format too
 	}
-	if len(site.Founders) > 0 {
-		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: site.Name(), Datacentre: name})
+	if len(dc.Founders) > 0 {
+		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: dc.ID(), Name: name})
 	}
-	a.state = a.state.WithoutSite(name)
+	a.state = a.state.WithoutDatacentre(name)
 	a.mayLoseGuarded()
 }
 
-// isRemovedDatacentre reports whether the nodes of this site have removed a datacentre.
+// isRemovedDatacentre reports whether the nodes of this datacentre have removed a datacentre.
 func (a *applier) isRemovedDatacentre(name string) bool {
-	return slices.ContainsFunc(a.state.RemovedSites, func(r decision.RemovedSite) bool { return r.Datacentre == name })
+	return slices.ContainsFunc(a.state.RemovedDatacentres, func(r decision.RemovedDatacentre) bool { return r.Name == name })
 }
 
 // removeWith removes a member with a datacentre, and reports whether that is possible. Nodes of other datacentres may wait
-// in the lost site for copies of their own. They have no data, and join again by themselves.
-func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core.Site) bool {
-	here := lost == nil || m.Site != lost.Name
+// in the lost datacentre for copies of their own. They have no data, and join again by themselves.
+func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core.Datacentre) bool {
+	here := lost == nil || m.HomeID != lost.ID
 	waits := m.Datacentre != datacentre && m.Delivered && !lost.Layouts.HasPartitions(m.ID)
 	switch {
 	case here && (a.layout.Has(m.ID) || datacentre == a.state.Home):
@@ -193,20 +193,20 @@ func (a *applier) isDrained(datacentre string) bool {
 	return slices.Contains(nodestatus.DrainedDatacentres(a.st), datacentre)
 }
 
-// referTo tells the operator how to get a decision of another site: from a node there that answers, if there is one.
-func (a *applier) referTo(site string) string {
+// referTo tells the operator how to get a decision of another datacentre: from a node there that answers, if there is one.
+func (a *applier) referTo(datacentreID string) string {
 	for _, m := range a.st.Members {
-		if m.Site == site && m.Status != core.Dead {
+		if m.HomeID == datacentreID && m.Status != core.Dead {
 			return "ask one of them, for example at " + m.Addr
 		}
 	}
-	for i := range a.st.Sites {
-		switch s := &a.st.Sites[i]; {
-		case s.Name != site:
-		case a.isDrained(s.Datacentre()):
-			return "none of them answers; " + nodestatus.ForDrainedDatacentre(s.Datacentre())
+	for i := range a.st.OtherDatacentres {
+		switch s := &a.st.OtherDatacentres[i]; {
+		case s.ID != datacentreID:
+		case a.isDrained(s.Name()):
+			return "none of them answers; " + nodestatus.ForDrainedDatacentre(s.Name())
 		default:
-			return "none of them answers; " + nodestatus.ForSilentDatacentre(s.Datacentre())
+			return "none of them answers; " + nodestatus.ForSilentDatacentre(s.Name())
 		}
 	}
 	return "none of them answers"
@@ -217,6 +217,6 @@ func (a *applier) getsFirstCopies() bool {
 	self := a.st.Member(a.st.Self)
 	return self != nil && len(a.st.Layouts.Live) == 2 && !slices.ContainsFunc(a.st.Layouts.Live[0].Members(), func(member ring.Member) bool {
 		m := a.st.Member(member.ID)
-		return m == nil || m.Site == self.Site
+		return m == nil || m.HomeID == self.HomeID
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
-// drain makes this site refuse clients, so that a barrier can carry all its writes to the other sites. The caller has checked
-// that all members know barriers.
+// drain makes this datacentre refuse clients, so that a barrier can carry all its writes to the other datacentres. The caller has
+// checked that all members know barriers.
 func (a *applier) drain(datacentre string) {
 	switch obstacle := nodestatus.DrainObstacle(a.st); {
 	case datacentre != a.state.Home:
@@ -25,12 +25,12 @@ func (a *applier) drain(datacentre string) {
 
 // refuseOtherDrain says where to ask for the drain of another datacentre.
 func (a *applier) refuseOtherDrain(datacentre string) {
-	site := a.st.SiteIn(datacentre)
-	if site == nil {
+	dc := a.st.DatacentreNamed(datacentre)
+	if dc == nil {
 		a.refuse("there is no datacentre %s with its own copies", datacentre)
 		return
 	}
-	i := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Site == site.Name && m.Status == core.Alive })
+	i := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == dc.ID && m.Status == core.Alive })
 	if i < 0 {
 		a.refuse("no node of %s answers, so it cannot be drained; repair the link or start its nodes, or use 'dynamo remove --datacentre %[1]s --force' if it is lost for good", datacentre)
 		return
@@ -38,7 +38,7 @@ func (a *applier) refuseOtherDrain(datacentre string) {
 	a.refuse("the nodes of %s decide whether it leaves; ask one of them, for example at %s", datacentre, a.st.Members[i].Addr)
 }
 
-// cancelDrain lets this site serve clients again.
+// cancelDrain lets this datacentre serve clients again.
 func (a *applier) cancelDrain() {
 	a.state.Drain = 0
 	a.note("%s stays in the cluster, and serves clients again", a.state.Home)

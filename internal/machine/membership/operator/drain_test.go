@@ -12,8 +12,8 @@ import (
 
 func TestDrainIsRefused(t *testing.T) {
 	alone, second := guarded(t, "aaa", "aaa"), guarded(t, "aaa", "aaa")
-	alone.Sites = nil
-	second.Sites[0].Decisions.Drain = 1
+	alone.OtherDatacentres = nil
+	second.OtherDatacentres[0].Decisions.Drain = 1
 	for _, c := range []struct {
 		st               *core.ClusterStatus
 		datacentre, want string
@@ -26,7 +26,7 @@ func TestDrainIsRefused(t *testing.T) {
 		{alone, "eu", "the only datacentre"},
 		{second, "eu", "us is leaving too"},
 	} {
-		next, _, refusal := operator.Apply(c.st, 0, &core.Change{Kind: core.DrainSite, Datacentre: c.datacentre}, c.st.Decisions)
+		next, _, refusal := operator.Apply(c.st, 0, &core.Change{Kind: core.DrainDatacentre, Datacentre: c.datacentre}, c.st.Decisions)
 		if next.Drain != 0 || !strings.Contains(refusal, c.want) {
 			t.Errorf("the drain is %d and the refusal %q; want %q", next.Drain, refusal, c.want)
 		}
@@ -50,15 +50,15 @@ func TestDrainNeedsItsOwnBarrier(t *testing.T) {
 			t.Errorf("%s: %v", when, d)
 		}
 	}
-	decide(core.DrainSite)
+	decide(core.DrainDatacentre)
 	expect("at first", false)
-	st.Links = []core.Link{{Target: st.Sites[0].Name, Drained: st.Decisions.Drain}}
-	decide(core.DrainSite)
+	st.Links = []core.Link{{Target: st.OtherDatacentres[0].ID, Drained: st.Decisions.Drain}}
+	decide(core.DrainDatacentre)
 	expect("after a barrier and a repeated command", true)
-	st.Sites[0].Decisions.Drain = 1
+	st.OtherDatacentres[0].Decisions.Drain = 1
 	expect("while both datacentres leave", false)
-	st.Sites[0].Decisions.Drain = 0
+	st.OtherDatacentres[0].Decisions.Drain = 0
 	decide(core.CancelChange)
-	decide(core.DrainSite)
+	decide(core.DrainDatacentre)
 	expect("in a second drain", false)
 }

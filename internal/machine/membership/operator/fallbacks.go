@@ -5,7 +5,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// setFallbacks changes the limit of fallbacks in this site. The caller has checked that all members read such layouts.
+// setFallbacks changes the limit of fallbacks in this datacentre. The caller has checked that all members read such layouts.
 func (a *applier) setFallbacks() {
 	limit := a.change.Fallbacks
 	if limit < 0 || limit > ring.MaxFallbacks {
@@ -17,9 +17,9 @@ func (a *applier) setFallbacks() {
 		a.state.Format = max(a.state.Format, uint32(core.FormatRounds))
 		a.note("a write will need %d of the %d nodes that may store its key", a.st.Quorums.W, min(a.layout.OwnerCount()+limit, len(a.layout.Members())))
 	}
-	for i := range a.st.Sites {
-		if s := &a.st.Sites[i]; s.Decisions.Fallbacks.Limit != limit {
-			a.note("datacentre %s keeps its own setting; repeat this command at one of its nodes", s.Datacentre())
+	for i := range a.st.OtherDatacentres {
+		if s := &a.st.OtherDatacentres[i]; s.Decisions.Fallbacks.Limit != limit {
+			a.note("datacentre %s keeps its own setting; repeat this command at one of its nodes", s.Name())
 		}
 	}
 }

@@ -18,8 +18,8 @@ func (a *applier) acceptLoss() {
 	switch {
 	case lost == 0:
 		a.note("no partition has lost its guarded keys; nothing was changed")
-	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
-		a.refuse("the nodes of datacentre %s decide about guarded keys; %s", a.st.Sites[0].Datacentre(), a.referTo(a.st.Sites[0].Name))
+	case self == nil || len(a.st.OtherDatacentres) > 0 && a.st.OtherDatacentres[0].ID < self.HomeID:
+		a.refuse("the nodes of datacentre %s decide about guarded keys; %s", a.st.OtherDatacentres[0].Name(), a.referTo(a.st.OtherDatacentres[0].ID))
 	case keeper >= 0:
 		a.refuse("%s keeps damaged tables, which may have guarded keys; stop it and use 'dynamo salvage' first", a.st.Members[keeper].ID)
 	case !a.change.Force:
@@ -69,12 +69,12 @@ func (a *applier) mayLoseGuarded() bool {
 
 // noteCut says what guarded keys risk if one of their owners leaves while another datacentre is cut off.
 func (a *applier) noteCut(n id.Node) {
-	for i := range a.st.Sites {
-		s := &a.st.Sites[i]
-		answers := slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Site == s.Name && m.Status != core.Dead })
+	for i := range a.st.OtherDatacentres {
+		s := &a.st.OtherDatacentres[i]
+		answers := slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == s.ID && m.Status != core.Dead })
 		if !answers && a.st.Guard.Has(n) {
 			a.note("%s does not answer, so %s may leave before its guarded keys have moved; if %[1]s is lost for good, remove it first, "+
-				"or these keys may be lost", s.Datacentre(), n)
+				"or these keys may be lost", s.Name(), n)
 		}
 	}
 }

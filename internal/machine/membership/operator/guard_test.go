@@ -17,8 +17,8 @@ import (
 // groupOf returns the group of the newest layouts and the present disks.
 func groupOf(st *core.ClusterStatus) *decision.Group {
 	layouts := []*ring.Layout{st.Layouts.Newest()}
-	for i := range st.Sites {
-		layouts = append(layouts, st.Sites[i].Layouts.Newest())
+	for i := range st.OtherDatacentres {
+		layouts = append(layouts, st.OtherDatacentres[i].Layouts.Newest())
 	}
 	var disks []decision.Disk
 	for i := range st.Members {
@@ -35,7 +35,7 @@ func guarded(t *testing.T, datacentres ...string) *core.ClusterStatus {
 		m := &st.Members[i]
 		m.Stamp, m.Delivered, m.Datacentre = st.Layouts.Stamp(), true, st.Decisions.Home
 		if i >= len(datacentres[0]) {
-			m.Site, m.Datacentre, st.Sites[0].Decisions.Home = "us", "us", "us"
+			m.HomeID, m.Datacentre, st.OtherDatacentres[0].Decisions.Home = "us", "us", "us"
 		}
 	}
 	st.Guard = decision.NewGuard(1, false, groupOf(st))
@@ -58,7 +58,7 @@ func changing(st *core.ClusterStatus) *core.ClusterStatus {
 
 func TestWaitsForGuardedKeys(t *testing.T) {
 	withoutUS := guarded(t, "aaa", "ddd")
-	withoutUS.Sites, withoutUS.Members = nil, withoutUS.Members[:3]
+	withoutUS.OtherDatacentres, withoutUS.Members = nil, withoutUS.Members[:3]
 	leaves := guarded(t, "aaaa")
 	leaves.Layouts.Live = []*ring.Layout{layoutOf(t, leaves.Layouts.Newest(), 3, "n1", "n2", "n3")}
 	leaves.Decisions = leaves.Decisions.WithLeaving(decision.Leaving{Disk: leaves.Member("n4").Disk()})

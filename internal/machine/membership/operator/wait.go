@@ -135,7 +135,7 @@ func (w *waits) hints(old *ring.Layout) {
 	}
 	self := w.st.Member(w.st.Self)
 	for _, m := range w.members(old) {
-		if m.Status == core.Dead && m.Site == self.Site {
+		if m.Status == core.Dead && m.HomeID == self.HomeID {
 			w.add(m, "", mayHaveHints)
 		}
 	}
@@ -144,15 +144,15 @@ func (w *waits) hints(old *ring.Layout) {
 // filling adds the nodes of a new datacentre that still copies its data from the owners in a layout. It returns false if
 // there is none.
 func (w *waits) filling(l *ring.Layout) bool {
-	site, ok := topology.FilledSite(l, &w.st.Decisions, func(name string) core.LayoutState {
-		for i := range w.st.Sites {
-			if w.st.Sites[i].Name == name {
-				return w.st.Sites[i].Layouts
+	dc, ok := topology.FilledDatacentre(l, &w.st.Decisions, func(name string) core.LayoutState {
+		for i := range w.st.OtherDatacentres {
+			if w.st.OtherDatacentres[i].ID == name {
+				return w.st.OtherDatacentres[i].Layouts
 			}
 		}
 		return core.LayoutState{}
 	})
-	for _, d := range site.Founders {
+	for _, d := range dc.Founders {
 		if m := w.st.Member(d.Node); m != nil {
 			w.add(m, "it copies its first data from this datacentre", "has not copied its first data from this datacentre")
 		}
@@ -270,7 +270,7 @@ func (w *waits) leaving() {
 // describeVote says why a node that leaves still votes on guarded keys.
 func (w *waits) describeVote(n id.Node) string {
 	text := "it votes on guarded keys until they have moved"
-	if why := layouts.GuardedNeed(w.st, n, true); why != "" && layouts.WaitsForOtherSite(w.st) {
+	if why := layouts.GuardedNeed(w.st, n, true); why != "" && layouts.WaitsForOtherDatacentre(w.st) {
 		text += "; " + why
 	}
 	return text

@@ -2,7 +2,7 @@
 //
 // A Roster merges the records that messages bring, and chooses those that messages take along.
 // It refuses records of removed disks (package topology), and passes each sign of life to
-// package health. It also has this node's identity: cluster, site and incarnation. No message
+// package health. It also has this node's identity: cluster, datacentre and incarnation. No message
 // may be sent until the identity is durable.
 //
 // # Member records

@@ -47,7 +47,7 @@ func (r *Roster) mergePeer(now core.Now, rec core.Member, own bool) {
 	if r.topology.IsRemoved(&rec) {
 		return
 	}
-	if rec.Site == r.Self.Site {
+	if rec.HomeID == r.Self.HomeID {
 		r.topology.NoteLayoutNumber(rec.Stamp)
 	}
 	switch p, found := r.Peer(rec.ID); {
@@ -92,7 +92,7 @@ func (r *Roster) addPeer(now core.Now, rec core.Member) {
 		return
 	}
 	p := &Peer{Record: rec}
-	if rec.Site == r.Self.Site {
+	if rec.HomeID == r.Self.HomeID {
 		p.Stamp = rec.Stamp
 	}
 	p.Health = r.health.Add(now, &p.Record, r.topology.Decisions.HasRemoved(rec.ID))
@@ -121,16 +121,16 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 	}
 	r.queueUpdate(p)
 	switch {
-	case rec.Site != r.Self.Site:
-		if rec.Instance != old.Instance || rec.Site != old.Site {
-			p.Stamp, p.Decided = core.Stamp{}, 0 // what it knows of this site, it says itself
+	case rec.HomeID != r.Self.HomeID:
+		if rec.Instance != old.Instance || rec.HomeID != old.HomeID {
+			p.Stamp, p.Decided = core.Stamp{}, 0 // what it knows of this datacentre, it says itself
 		}
-	case rec.Instance != old.Instance || rec.Site != old.Site || p.Stamp.Older(rec.Stamp):
+	case rec.Instance != old.Instance || rec.HomeID != old.HomeID || p.Stamp.Older(rec.Stamp):
 		p.Stamp = rec.Stamp
 	}
 	r.Revision.Records++
 	if rec.Addr != old.Addr || rec.Start != old.Start || rec.State != old.State ||
-		rec.Site != old.Site || rec.Zone != old.Zone || rec.Weight != old.Weight {
+		rec.HomeID != old.HomeID || rec.Zone != old.Zone || rec.Weight != old.Weight {
 		r.Revision.Members++
 	}
 	if rec.Fill.IsFilling() != old.Fill.IsFilling() {

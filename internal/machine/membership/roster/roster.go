@@ -41,8 +41,8 @@ type Roster struct {
 	rng      *rand.Rand
 	counters *core.GossipCounters
 
-	durableIdentity uint64 // the value of Revision.Identity that the disk has
-	durableSite     string
+	durableIdentity   uint64 // the value of Revision.Identity that the disk has
+	durableDatacentre string
 
 	byHash     []hashedMember // all members, sorted by the hashes of their IDs
 	nextBucket uint32         // first bucket of the next digest
@@ -57,9 +57,9 @@ type Roster struct {
 type Revisions struct {
 	Records  uint64 // any record, also this node's own
 	Stored   uint64 // the cluster, or the fields of a peer's record that outlast a restart
-	Members  uint64 // who the peers are: process, address, state, site, zone and weight
+	Members  uint64 // who the peers are: process, address, state, datacentre, zone and weight
 	Filling  uint64 // which peers are not filled
-	Identity uint64 // this node's cluster, site and incarnation
+	Identity uint64 // this node's cluster, datacentre and incarnation
 	News     uint64 // what peers must learn soon: this node's own record, and new members
 }
 
@@ -67,7 +67,7 @@ type Revisions struct {
 type Peer struct {
 	Record core.Member
 	Health *health.Peer
-	// What the peer is known to have of this node's site. Its own messages overwrite both.
+	// What the peer is known to have of this node's datacentre. Its own messages overwrite both.
 	Stamp   core.Stamp // of its newest layouts
 	Decided uint64     // number of its newest decision
 
@@ -96,9 +96,9 @@ func (r *Roster) Begin() {
 	r.SelfChanged()
 }
 
-// SetCluster changes this node's cluster. Its site is that of the topology.
+// SetCluster changes this node's cluster. Its datacentre is that of the topology.
 func (r *Roster) SetCluster(cluster uint64) {
-	r.Cluster, r.Self.Site = cluster, r.topology.Site
+	r.Cluster, r.Self.HomeID = cluster, r.topology.HomeID
 	r.Revision.Identity++
 	r.Revision.Stored++
 }
@@ -124,9 +124,9 @@ func (r *Roster) Reset(cluster uint64) {
 	r.SetCluster(cluster)
 }
 
-// EnterSite makes this node a new member of the site that the topology has entered.
-func (r *Roster) EnterSite() {
-	r.Self.Site, r.Self.State, r.Self.Stamp, r.Self.Synced = r.topology.Site, core.Joining, core.Stamp{}, ring.Name{}
+// EnterDatacentre makes this node a new member of the datacentre that the topology has entered.
+func (r *Roster) EnterDatacentre() {
+	r.Self.HomeID, r.Self.State, r.Self.Stamp, r.Self.Synced = r.topology.HomeID, core.Joining, core.Stamp{}, ring.Name{}
 	for _, p := range r.Peers {
 		p.Stamp, p.Decided = core.Stamp{}, 0
 	}
@@ -136,18 +136,18 @@ func (r *Roster) EnterSite() {
 
 // IdentityDurable notes that the newest identity is durable.
 func (r *Roster) IdentityDurable() {
-	r.durableIdentity, r.DurableCluster, r.durableSite = r.Revision.Identity, r.Cluster, r.Self.Site
+	r.durableIdentity, r.DurableCluster, r.durableDatacentre = r.Revision.Identity, r.Cluster, r.Self.HomeID
 }
 
 // CanSend reports whether this node has begun, and its identity is durable. Otherwise it could use
-// an incarnation twice, or others could take the layouts of its old site for those of the new one.
+// an incarnation twice, or others could take the layouts of its old datacentre for those of the new one.
 func (r *Roster) CanSend() bool {
 	return r.Revision.Identity != 0 && r.durableIdentity == r.Revision.Identity
 }
 
-// IsPublished reports whether the published layouts are those of this node's cluster and site.
+// IsPublished reports whether the published layouts are those of this node's cluster and datacentre.
 func (r *Roster) IsPublished() bool {
-	return r.DurableCluster == r.Cluster && r.durableSite == r.Self.Site
+	return r.DurableCluster == r.Cluster && r.durableDatacentre == r.Self.HomeID
 }
 
 // IsDurable reports whether the identity and the newest layouts are durable. Only then may this

@@ -47,7 +47,7 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 
 // recordSize returns the maximum encoded size of a record.
 func recordSize(rec *core.Member) int {
-	return recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.Site) + len(rec.Fill.WaitsFor)
+	return recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
 }
 
 // updateSends returns how often a node sends a new record as an update. Each message to a

@@ -251,30 +251,30 @@ func decodeHeard(b []byte) (uint64, error) {
 	return stamp, d.end()
 }
 
-// EncodeSites encodes this node's site, the other ones, and the peers that belong to one.
-func EncodeSites(own string, others []topology.Site, peers []*roster.Peer) []byte {
+// EncodeDatacentres encodes this node's datacentre, the other ones, and the peers that belong to one.
+func EncodeDatacentres(own string, others []topology.Datacentre, peers []*roster.Peer) []byte {
 	b := appendString([]byte{formatVersion}, own)
 	b = binary.AppendUvarint(b, uint64(len(others)))
 	for i := range others {
 		s := &others[i]
-		b = appendString(b, s.Name)
+		b = appendString(b, s.ID)
 		b = appendString(b, string(EncodeLayouts(s.Layouts)))
 		b = appendString(b, string(s.Decisions.AppendBinary(nil)))
 	}
-	peers = slices.DeleteFunc(slices.Clone(peers), func(p *roster.Peer) bool { return p.Record.Site == "" })
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p *roster.Peer) bool { return p.Record.HomeID == "" })
 	b = binary.AppendUvarint(b, uint64(len(peers)))
 	for _, p := range peers {
-		b = appendString(appendString(b, string(p.Record.ID)), p.Record.Site)
+		b = appendString(appendString(b, string(p.Record.ID)), p.Record.HomeID)
 	}
 	return b
 }
 
-// takeSites decodes SitesRecord into s.
-func (s *State) takeSites(b []byte) error {
-	d := newDecoder(b, SitesRecord)
-	s.Site, s.Sites, s.memberSites = string(d.Bytes(roster.MaxNameBytes)), nil, map[id.Node]string{}
-	for range d.Uvarint(decision.MaxSites) {
-		o := topology.Site{Name: string(d.Bytes(roster.MaxNameBytes))}
+// takeDatacentres decodes DatacentresRecord into s.
+func (s *State) takeDatacentres(b []byte) error {
+	d := newDecoder(b, DatacentresRecord)
+	s.HomeID, s.Datacentres, s.memberHomes = string(d.Bytes(roster.MaxNameBytes)), nil, map[id.Node]string{}
+	for range d.Uvarint(decision.MaxDatacentres) {
+		o := topology.Datacentre{ID: string(d.Bytes(roster.MaxNameBytes))}
 		layouts, decided := d.Bytes(uint64(len(b))), d.Bytes(uint64(len(b)))
 		if d.Err() != nil {
 			break
@@ -284,17 +284,17 @@ func (s *State) takeSites(b []byte) error {
 			o.Decisions, err = decision.DecodeState(decided)
 		}
 		if err != nil {
-			d.Failf("site %q: %w", o.Name, err)
+			d.Failf("site %q: %w", o.ID, err)
 			break
 		}
-		s.Sites = append(s.Sites, o)
+		s.Datacentres = append(s.Datacentres, o)
 	}
 	for range d.Uvarint(id.MaxMembers) {
 		node, name := id.Node(d.Bytes(id.MaxNodeBytes)), string(d.Bytes(roster.MaxNameBytes))
 		if d.Err() != nil {
 			break
 		}
-		s.memberSites[node] = name
+		s.memberHomes[node] = name
 	}
 	return d.end()
 }

@@ -13,19 +13,19 @@ import (
 
 // The names of the records.
 const (
-	IdentityRecord  = "identity"
-	IndexedRecord   = "indexed"
-	MembersRecord   = "members"
-	LayoutsRecord   = "layouts"
-	StampsRecord    = "stamps"
-	HeardRecord     = "stamp-heard" // exists while the node serves a disk that is not verified
-	DecisionsRecord = "decisions"
-	VotesRecord     = "votes"
-	LeftRecord      = "left" // exists when the node has left the cluster
-	SitesRecord     = "sites"
-	GuardRecord     = "guard" // exists when the cluster has had guarded keys
-	VotedRecord     = "voted" // exists when a peer has sent the number of a vote on guarded keys
-	FillRecord      = "fill"  // disks of older releases have none
+	IdentityRecord    = "identity"
+	IndexedRecord     = "indexed"
+	MembersRecord     = "members"
+	LayoutsRecord     = "layouts"
+	StampsRecord      = "stamps"
+	HeardRecord       = "stamp-heard" // exists while the node serves a disk that is not verified
+	DecisionsRecord   = "decisions"
+	VotesRecord       = "votes"
+	LeftRecord        = "left"  // exists when the node has left the cluster
+	DatacentresRecord = "sites" // the released name
+	GuardRecord       = "guard" // exists when the cluster has had guarded keys
+	VotedRecord       = "voted" // exists when a peer has sent the number of a vote on guarded keys
+	FillRecord        = "fill"  // disks of older releases have none
 )
 
 // ErrDamaged is wrapped by all errors about unreadable records in the store.
@@ -34,24 +34,24 @@ var ErrDamaged = errors.New("damaged membership record")
 // State has the membership state from a node's store.
 type State struct {
 	Identity
-	Indexed   Indexed
-	Members   []core.Member // sorted by ID; only Load sets their sites
-	Layouts   core.LayoutState
-	Decisions decision.State
-	Votes     decision.Votes
-	Left      bool
-	Guard     Guard
-	Fill      Fill
-	Stamp     uint64             // newest disk stamp in Unix nanoseconds; 0: none
-	Remembers map[id.Node]uint64 // newest known disk stamps of other nodes, also of removed ones
-	Heard     uint64             // newest disk stamp that peers may have received, if HasHeard
-	HasHeard  bool
-	Clock     core.VoteClock     // only Load sets it
-	Voted     map[id.Node]uint64 // highest known numbers of their votes
-	Site      string             // this node's own
-	Sites     []topology.Site    // the other ones of a divided cluster
+	Indexed     Indexed
+	Members     []core.Member // sorted by ID; only Load sets their datacentres
+	Layouts     core.LayoutState
+	Decisions   decision.State
+	Votes       decision.Votes
+	Left        bool
+	Guard       Guard
+	Fill        Fill
+	Stamp       uint64             // newest disk stamp in Unix nanoseconds; 0: none
+	Remembers   map[id.Node]uint64 // newest known disk stamps of other nodes, also of removed ones
+	Heard       uint64             // newest disk stamp that peers may have received, if HasHeard
+	HasHeard    bool
+	Clock       core.VoteClock        // only Load sets it
+	Voted       map[id.Node]uint64    // highest known numbers of their votes
+	HomeID      string                // this node's own
+	Datacentres []topology.Datacentre // the other ones of a divided cluster
 
-	memberSites map[id.Node]string
+	memberHomes map[id.Node]string
 }
 
 // Take decodes a record of the store into s. It returns an error if the record is damaged
@@ -81,8 +81,8 @@ func (s *State) Take(name string, value []byte) (err error) {
 		s.Decisions, err = decision.DecodeState(value)
 	case VotesRecord:
 		s.Votes, err = decision.DecodeVotes(value)
-	case SitesRecord:
-		err = s.takeSites(value)
+	case DatacentresRecord:
+		err = s.takeDatacentres(value)
 	case GuardRecord:
 		s.Guard, err = decodeGuard(value)
 	case FillRecord:
@@ -120,9 +120,9 @@ func Load(store core.Store) (*State, error) {
 	if s.Clock, err = core.LoadVoteClock(store); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	err = s.read(store, VotesRecord, LeftRecord, SitesRecord, GuardRecord, FillRecord, VotedRecord)
+	err = s.read(store, VotesRecord, LeftRecord, DatacentresRecord, GuardRecord, FillRecord, VotedRecord)
 	for i := range s.Members {
-		s.Members[i].Site = s.memberSites[s.Members[i].ID]
+		s.Members[i].HomeID = s.memberHomes[s.Members[i].ID]
 	}
 	return s, err
 }

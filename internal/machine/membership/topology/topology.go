@@ -16,19 +16,19 @@ import (
 // 34 years to grow by maxLead. A higher number is damaged, and would outrank all valid ones.
 const maxLead = 1 << 40
 
-// Topology has the layouts and decisions of all sites. Only its methods change the fields.
+// Topology has the layouts and decisions of all datacentres. Only its methods change the fields.
 type Topology struct {
-	Site      string           // name of this node's site
-	Layouts   core.LayoutState // the newest ones of this site; empty: this node is in no cluster
+	HomeID    string           // ID of the datacentre whose layouts this node uses
+	Layouts   core.LayoutState // the newest ones of this datacentre; empty: this node is in no cluster
 	Published core.LayoutState // the newest durable ones; only these go to the shards and to peers
-	Decisions decision.State   // of this site
-	Others    []Site           // the other sites, sorted by name
-	MaxNumber uint64           // highest layout number that is known in this site
+	Decisions decision.State   // of this datacentre
+	Others    []Datacentre     // the other datacentres, sorted by ID
+	MaxNumber uint64           // highest layout number that is known in this datacentre
 	// ExpelledBy is a member that has removed this node by force, with others. It counts as dead.
 	ExpelledBy id.Node
 	Revision   Revisions
 
-	unheard  []string // sites that existed when this node joined, and whose layouts it does not know yet
+	unheard  []string // datacentres that existed when this node joined, and whose layouts it does not know yet
 	counters *core.GossipCounters
 }
 
@@ -37,12 +37,12 @@ type Revisions struct {
 	Layouts      uint64
 	Published    uint64 // the value of Layouts at the latest Publish
 	Decisions    uint64
-	Others       uint64 // any change of another site
-	OtherLayouts uint64 // only new layouts of another site
+	Others       uint64 // any change of another datacentre
+	OtherLayouts uint64 // only new layouts of another datacentre
 }
 
 // New returns the topology that a store has. Without layouts the node is in no cluster.
-func New(own Site, others []Site, counters *core.GossipCounters) *Topology {
+func New(own Datacentre, others []Datacentre, counters *core.GossipCounters) *Topology {
 	t := &Topology{Others: others, counters: counters}
 	if len(own.Layouts.Live) > 0 {
 		t.Start(own)
@@ -51,24 +51,24 @@ func New(own Site, others []Site, counters *core.GossipCounters) *Topology {
 	return t
 }
 
-// Start replaces this node's site with its name, layouts and decisions.
-func (t *Topology) Start(own Site) {
-	t.Site, t.Decisions, t.MaxNumber = own.Name, own.Decisions, 0
+// Start replaces this node's home with an ID, layouts and decisions.
+func (t *Topology) Start(own Datacentre) {
+	t.HomeID, t.Decisions, t.MaxNumber = own.ID, own.Decisions, 0
 	t.Revision.Decisions++
 	t.SetLayouts(own.Layouts)
 }
 
-// Join replaces all sites with those in a seed's answer.
+// Join replaces all datacentres with those in a seed's answer.
 func (t *Topology) Join(state *core.GossipState) {
 	t.forgetOthers()
-	t.Start(Site{state.Site, state.Layouts, state.Decisions})
-	t.noteSites(state)
+	t.Start(Datacentre{state.DatacentreID, state.Layouts, state.Decisions})
+	t.noteDatacentres(state)
 }
 
-// Leave forgets all sites, because this node is in no cluster any more.
+// Leave forgets all datacentres, because this node is in no cluster any more.
 func (t *Topology) Leave() {
 	t.forgetOthers()
-	t.Site, t.Layouts, t.Published, t.Decisions = "", core.LayoutState{}, core.LayoutState{}, decision.State{}
+	t.HomeID, t.Layouts, t.Published, t.Decisions = "", core.LayoutState{}, core.LayoutState{}, decision.State{}
 	t.Revision.Layouts++
 	t.Revision.Decisions++
 }
@@ -148,11 +148,11 @@ func (t *Topology) Forming() bool {
 // Founder returns the disk that has formed this node's cluster, while the cluster is forming.
 func (t *Topology) Founder() decision.Disk { return t.Decisions.Voters[0] }
 
-// Learn takes newer decisions of this node's site.
+// Learn takes newer decisions of this node's datacentre.
 func (t *Topology) Learn(s *decision.State) {
 	t.Decisions = *s
 	t.Revision.Decisions++
-	t.dropRemovedSites()
+	t.dropRemovedDatacentres()
 }
 
 // Agreed returns the oldest format that a member may read.
@@ -173,7 +173,7 @@ func CheckFormat(s *decision.State) error {
 		core.FormatNewest, s.Format)
 }
 
-// AnyDecisions reports whether something holds for the decisions of this site or of another one.
+// AnyDecisions reports whether something holds for the decisions of this datacentre or of another one.
 func (t *Topology) AnyDecisions(holds func(*decision.State) bool) bool {
 	found := holds(&t.Decisions)
 	for i := 0; i < len(t.Others) && !found; i++ {
@@ -182,10 +182,10 @@ func (t *Topology) AnyDecisions(holds func(*decision.State) bool) bool {
 	return found
 }
 
-// Removes reports whether decisions have removed a member's disk, alone or with its site.
+// Removes reports whether decisions have removed a member's disk, alone or with its datacentre.
 func Removes(s *decision.State, rec *core.Member) bool {
 	_, removed := s.FindRemoved(rec.Disk())
-	return removed || s.HasRemovedSite(rec.Site) && !bug.On(bug.RemoveKnownDisks)
+	return removed || s.HasRemovedDatacentre(rec.HomeID) && !bug.On(bug.RemoveKnownDisks)
 }
 
 // IsRemoved reports whether a member's disk was removed from the cluster.
@@ -203,33 +203,33 @@ func (t *Topology) NewlyRemoved(s *decision.State) (nodes []id.Node) {
 	return nodes
 }
 
-// MayHaveMissedRemoval reports whether the sender of a message lacks decisions of a site that has removed a disk of node n.
+// MayHaveMissedRemoval reports whether the sender of a message lacks decisions of a datacentre that has removed a disk of node n.
 func (t *Topology) MayHaveMissedRemoval(sender *core.Member, state *core.GossipState, n id.Node) bool {
-	missed := func(site string, s *decision.State) bool {
+	missed := func(datacentreID string, s *decision.State) bool {
 		decided := state.Decided
-		if site != sender.Site {
-			_, decided = VersionOf(state.Sites, site)
+		if datacentreID != sender.HomeID {
+			_, decided = VersionOf(state.Datacentres, datacentreID)
 		}
 		return decided < s.Number && s.HasRemoved(n)
 	}
-	return missed(t.Site, &t.Decisions) || slices.ContainsFunc(t.Others, func(s Site) bool { return missed(s.Name, &s.Decisions) })
+	return missed(t.HomeID, &t.Decisions) || slices.ContainsFunc(t.Others, func(s Datacentre) bool { return missed(s.ID, &s.Decisions) })
 }
 
-// RemovalOf returns the decisions that have removed a member, and their site.
+// RemovalOf returns the decisions that have removed a member, and their datacentre.
 func (t *Topology) RemovalOf(rec *core.Member) (name string, d decision.State) {
 	for i := range t.Others {
 		if s := &t.Others[i]; Removes(&s.Decisions, rec) {
-			return s.Name, s.Decisions
+			return s.ID, s.Decisions
 		}
 	}
-	return t.Site, t.Decisions
+	return t.HomeID, t.Decisions
 }
 
-// ObeyRemoval returns an error if decisions have removed this node's disk, alone or with its site. If they did so by
+// ObeyRemoval returns an error if decisions have removed this node's disk, alone or with its datacentre. If they did so by
 // force, this node goes on with those that were removed with it.
 func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.State) (expelled bool, err error) {
 	r, _ := s.FindRemoved(self.Disk())
-	site, whole := s.FindRemovedSite(t.Site)
+	dc, whole := s.FindRemovedDatacentre(t.HomeID)
 	switch {
 	case !Removes(s, self) || bug.On(bug.KeepRemovedDisk):
 		return false, nil
@@ -237,14 +237,14 @@ func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.Stat
 		t.ExpelledBy = from
 		return true, nil
 	case whole:
-		return false, fmt.Errorf("%w: it belongs to a layout that no longer exists, because datacentre %s was removed; its data is an old copy", core.ErrRemoved, site.Datacentre)
+		return false, fmt.Errorf("%w: it belongs to a layout that no longer exists, because datacentre %s was removed; its data is an old copy", core.ErrRemoved, dc.Name)
 	}
 	return false, core.ErrRemoved
 }
 
-// RemovedInstances returns the disks that the decisions of any site have removed, sorted.
+// RemovedInstances returns the disks that the decisions of any datacentre have removed, sorted.
 func (t *Topology) RemovedInstances() (all []uint64) {
-	for _, s := range append([]Site{{Decisions: t.Decisions}}, t.Others...) {
+	for _, s := range append([]Datacentre{{Decisions: t.Decisions}}, t.Others...) {
 		for _, r := range s.Decisions.Removed {
 			all = append(all, r.Instance)
 		}

@@ -39,27 +39,27 @@ func TestLayoutsArePublishedWhenDurable(t *testing.T) {
 	}
 }
 
-func TestOtherSites(t *testing.T) {
+func TestOtherDatacentres(t *testing.T) {
 	top := membertest.Start(t, "a").Topology
-	top.Join(&core.GossipState{Layouts: top.Layouts, Decisions: top.Decisions, Sites: []core.SiteVersion{{Name: "s1"}, {Name: "s2"}}})
-	news := &core.GossipState{Site: "s1", Layouts: nextLayouts(t, top.Layouts), Decisions: decision.State{Number: 1, Home: "us"}}
-	if askAgain, decided := top.LearnSite(news); !askAgain || !decided || !top.LacksSite() {
-		t.Fatalf("with one of two sites: ask again %t, decided %t, lacks a site %t", askAgain, decided, top.LacksSite())
+	top.Join(&core.GossipState{Layouts: top.Layouts, Decisions: top.Decisions, Datacentres: []core.DatacentreVersion{{ID: "s1"}, {ID: "s2"}}})
+	news := &core.GossipState{DatacentreID: "s1", Layouts: nextLayouts(t, top.Layouts), Decisions: decision.State{Number: 1, Home: "us"}}
+	if askAgain, decided := top.LearnDatacentre(news); !askAgain || !decided || !top.LacksDatacentre() {
+		t.Fatalf("with one of two datacentres: ask again %t, decided %t, lacks a datacentre %t", askAgain, decided, top.LacksDatacentre())
 	}
 	before := top.Revision
-	if top.LearnSite(news); top.Revision != before {
+	if top.LearnDatacentre(news); top.Revision != before {
 		t.Errorf("the same news change %+v to %+v", before, top.Revision)
 	}
-	news.Decisions = news.Decisions.WithRemovedSite(decision.RemovedSite{Name: "s2"})
+	news.Decisions = news.Decisions.WithRemovedDatacentre(decision.RemovedDatacentre{ID: "s2"})
 	news.Decisions.Number++
-	if top.LearnSite(news); top.LacksSite() || top.Revision.Others == before.Others || top.Revision.OtherLayouts != before.OtherLayouts {
-		t.Errorf("after the removal of the second site: lacks a site %t, %+v", top.LacksSite(), top.Revision)
+	if top.LearnDatacentre(news); top.LacksDatacentre() || top.Revision.Others == before.Others || top.Revision.OtherLayouts != before.OtherLayouts {
+		t.Errorf("after the removal of the second datacentre: lacks a datacentre %t, %+v", top.LacksDatacentre(), top.Revision)
 	}
-	site, ok := top.SiteFor("us")
+	dc, ok := top.HomeFor("us")
 	if !ok {
-		t.Fatal("the datacentre has no site")
+		t.Fatal("the datacentre has no copies")
 	}
-	if top.Enter(site); top.Site != "s1" || !top.Knows("") || top.Knows("s1") || top.IsDurable() {
-		t.Errorf("in site %q, with the others %+v", top.Site, top.Versions())
+	if top.Enter(dc); top.HomeID != "s1" || !top.Knows("") || top.Knows("s1") || top.IsDurable() {
+		t.Errorf("in datacentre %q, with the others %+v", top.HomeID, top.Versions())
 	}
 }

@@ -24,9 +24,9 @@ func (u *Upkeep) WatchTrial(now core.Now) {
 	}
 }
 
-// upgradeComplete reports whether this site should decide on the newest format, although no request needs it. Members that
+// upgradeComplete reports whether this datacentre should decide on the newest format, although no request needs it. Members that
 // are not alive delay this, because operators may be taking them back to the older release (scenario going-back). If
-// another site has decided, this one follows, so that the format stays if that site is removed.
+// another datacentre has decided, this one follows, so that the format stays if that datacentre is removed.
 func (u *Upkeep) upgradeComplete(now core.Now) bool {
 	switch {
 	case core.Format(u.topology.Decisions.Format) == core.FormatNewest:

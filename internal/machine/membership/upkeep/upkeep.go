@@ -42,18 +42,18 @@ type Upkeep struct {
 type kind uint8
 
 const (
-	nothing        kind = iota
-	completeValue       // a value was accepted, and its proposer has stopped
-	moveReads           // all members have copied the new layout, so its owners may answer reads
-	updateVoters        // the voters are not the members of the layout
-	allowPlan           // this node has planned the next layout
-	removeFinished      // a node without partitions has stopped
-	foundSite           // a datacentre has enough nodes for a site of its own
-	agreeOnFormat       // a request waits until each member must read its format
-	firstGuard          // a request waits for a guard
-	changeGuard         // the guard needs another second group, or none
-	finishGuard         // the second group has copied its partitions
-	endUpgrade          // all members run this program, and have not agreed on its format
+	nothing         kind = iota
+	completeValue        // a value was accepted, and its proposer has stopped
+	moveReads            // all members have copied the new layout, so its owners may answer reads
+	updateVoters         // the voters are not the members of the layout
+	allowPlan            // this node has planned the next layout
+	removeFinished       // a node without partitions has stopped
+	foundDatacentre      // a datacentre has enough nodes for copies of its own
+	agreeOnFormat        // a request waits until each member must read its format
+	firstGuard           // a request waits for a guard
+	changeGuard          // the guard needs another second group, or none
+	finishGuard          // the second group has copied its partitions
+	endUpgrade           // all members run this program, and have not agreed on its format
 )
 
 // New returns an Upkeep that wants nothing yet.
@@ -61,7 +61,7 @@ func New(t *topology.Topology, h *health.Monitor, r *roster.Roster, d *diskage.D
 	return &Upkeep{topology: t, health: h, roster: r, disk: d, planner: pl, voting: v, guarding: g}
 }
 
-// Reset forgets the change, because this node has another cluster or site.
+// Reset forgets the change, because this node has another cluster or datacentre.
 func (u *Upkeep) Reset() { u.kind, u.Wanted = nothing, voting.Wanted{} }
 
 // Advance computes which change is needed, and when this node proposes it. While the cluster is
@@ -135,7 +135,7 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 		return completeValue, func(s decision.State) decision.State { return s }
 	case d.Number == 0 && (t.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
 		return nothing, nil // nodes of older releases cannot vote
-	case t.Layouts.Phase == core.PhaseCopy && d.IsOpen(newest.Name()) && u.planner.AllSynced(newest) && !t.FillsSite(t.Layouts.Live[0], d):
+	case t.Layouts.Phase == core.PhaseCopy && d.IsOpen(newest.Name()) && u.planner.AllSynced(newest) && !t.FillsDatacentre(t.Layouts.Live[0], d):
 		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
 	case t.Layouts.Phase == core.PhaseDone && !d.HasMovedPast(newest.Name()) && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
 		return updateVoters, u.moveTo(newest)
@@ -145,13 +145,13 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 	if kind, apply := u.guardChange(); kind != nothing {
 		return kind, apply
 	}
-	if site, ok := u.planner.SiteToFound(newest); ok {
-		before, _ := d.FindSite(site.Datacentre)
-		return foundSite, func(s decision.State) decision.State {
-			if known, ok := s.FindSite(site.Datacentre); !ok || known.Name() != before.Name() {
+	if dc, ok := u.planner.DatacentreToFound(newest); ok {
+		before, _ := d.DatacentreNamed(dc.Name)
+		return foundDatacentre, func(s decision.State) decision.State {
+			if known, ok := s.DatacentreNamed(dc.Name); !ok || known.ID() != before.ID() {
 				return s // the operator or another node was faster
 			}
-			return s.WithSite(site)
+			return s.WithDatacentre(dc)
 		}
 	}
 	if disk, ok := u.finished(); ok {
@@ -196,11 +196,11 @@ func (u *Upkeep) allow(plan *ring.Layout) func(decision.State) decision.State {
 	}
 }
 
-// moveFrom returns the change by which the owners in the next layout may answer reads, unless a new site copies from the old ones.
+// moveFrom returns the change by which the owners in the next layout may answer reads, unless a new datacentre copies from the old ones.
 func (u *Upkeep) moveFrom(old, next *ring.Layout) func(decision.State) decision.State {
 	move := u.moveTo(next)
 	return func(s decision.State) decision.State {
-		if !s.IsOpen(next.Name()) || u.topology.FillsSite(old, &s) {
+		if !s.IsOpen(next.Name()) || u.topology.FillsDatacentre(old, &s) {
 			return s
 		}
 		return move(s)
@@ -255,7 +255,7 @@ func (u *Upkeep) finished() (decision.Disk, bool) {
 	}
 	for _, p := range u.roster.Peers {
 		rec := &p.Record
-		if rec.Site != u.roster.Self.Site {
+		if rec.HomeID != u.roster.Self.HomeID {
 			continue
 		}
 		left := rec.State == core.Left && p.Health.Status == core.Dead

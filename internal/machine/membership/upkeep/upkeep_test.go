@@ -39,17 +39,17 @@ func TestAcceptedValueIsCompleted(t *testing.T) {
 	}
 }
 
-// Reads move when all members have copied the layout, and no new site copies from the old one. The
-// news of that site alone must be enough: no record changes with them.
-func TestReadsMoveWhenANewSiteIsFilled(t *testing.T) {
+// Reads move when all members have copied the layout, and no new datacentre copies from the old one. The
+// news of that datacentre alone must be enough: no record changes with them.
+func TestReadsMoveWhenANewDatacentreIsFilled(t *testing.T) {
 	u, n := start(t, decision.Votes{})
 	top, old := n.Topology, n.Topology.Layouts.Newest()
 	next, err := old.Plan(2, old.Members()[1:], 3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	site := decision.Site{Datacentre: "us", Founders: []decision.Disk{{Node: "x"}}, Layout: old.Name()}
-	divided := top.Decisions.WithSite(site)
+	dc := decision.Datacentre{Name: "us", Founders: []decision.Disk{{Node: "x"}}, Layout: old.Name()}
+	divided := top.Decisions.WithDatacentre(dc)
 	top.Learn(&divided)
 	top.SetLayouts(core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy})
 	top.Publish()
@@ -57,11 +57,11 @@ func TestReadsMoveWhenANewSiteIsFilled(t *testing.T) {
 		n.Hear(core.Now{}, m.ID, func(m *core.Member) { m.Synced = next.Name() })
 	}
 	if u.Advance(core.Now{}); u.Wanted.Apply != nil {
-		t.Fatal("reads move while the site copies")
+		t.Fatal("reads move while the datacentre copies")
 	}
-	top.LearnSite(&core.GossipState{Site: site.Name(), Layouts: core.LayoutState{Live: []*ring.Layout{next}, Phase: core.PhaseDone}})
+	top.LearnDatacentre(&core.GossipState{DatacentreID: dc.ID(), Layouts: core.LayoutState{Live: []*ring.Layout{next}, Phase: core.PhaseDone}})
 	if u.Advance(core.Now{}); u.Wanted.Apply == nil {
-		t.Fatal("reads do not move when the site has its data")
+		t.Fatal("reads do not move when the datacentre has its data")
 	}
 	if got, _, _ := u.Wanted.Apply(top.Decisions); got.Moved != next.Name() || len(got.Voters) != 2 {
 		t.Errorf("it wants %+v", got)

@@ -1,4 +1,4 @@
-// Package voting makes the next decision of this node's site, together with the other members.
+// Package voting makes the next decision of this node's datacentre, together with the other members.
 //
 // Package decision has the protocol, and a Voting runs it in both roles. As a voter it answers
 // questions, and holds each answer until its vote is durable. As a proposer it works on one

@@ -73,7 +73,7 @@ func New(votes decision.Votes, t *topology.Topology, r *roster.Roster, g *gossip
 	return &Voting{Votes: votes, topology: t, roster: r, gossip: g, rng: rng, counters: counters}
 }
 
-// Reset forgets the votes and the proposal, because this node has another cluster or site. The
+// Reset forgets the votes and the proposal, because this node has another cluster or datacentre. The
 // changes of operators go on waiting.
 func (v *Voting) Reset(now core.Now) {
 	v.Votes, v.proposal, v.own, v.defeats, v.due = decision.Votes{}, nil, nil, 0, now.Mono
@@ -123,7 +123,7 @@ func (v *Voting) HandleVote(now core.Now, e *core.Envelope, q *decision.Question
 		v.counters.Invalid++ // it was removed, or its record has not arrived yet
 		return
 	}
-	if !v.isOfOwnSite(&q.Base) {
+	if !v.isOfOwnDatacentre(&q.Base) {
 		return
 	}
 	addr := p.Record.Addr
@@ -135,7 +135,7 @@ func (v *Voting) HandleVote(now core.Now, e *core.Envelope, q *decision.Question
 
 // HandleVoted handles a voter's answer.
 func (v *Voting) HandleVoted(now core.Now, e *core.Envelope, a *decision.Answer, out *core.Out) {
-	if p, ok := v.roster.Peer(e.From); !ok || p.Record.Instance != e.Instance || a.Decided.Number > 0 && !v.isOfOwnSite(&a.Decided) {
+	if p, ok := v.roster.Peer(e.From); !ok || p.Record.Instance != e.Instance || a.Decided.Number > 0 && !v.isOfOwnDatacentre(&a.Decided) {
 		return
 	}
 	if out.Failed = v.Learn(now, e.From, &a.Decided); out.Failed == nil {
@@ -143,9 +143,9 @@ func (v *Voting) HandleVoted(now core.Now, e *core.Envelope, a *decision.Answer,
 	}
 }
 
-// isOfOwnSite reports whether decisions that came with a vote are those of this node's site. The voters of a new site
-// leave their old one at different times, and votes do not name a site (scenario late-votes). Decisions about a division
-// come by gossip.
-func (v *Voting) isOfOwnSite(s *decision.State) bool {
+// isOfOwnDatacentre reports whether decisions that came with a vote are those of this node's datacentre. The voters of a new
+// datacentre leave their old one at different times, and votes do not name a datacentre (scenario late-votes). Decisions about a
+// division come by gossip.
+func (v *Voting) isOfOwnDatacentre(s *decision.State) bool {
 	return s.Home == v.topology.Decisions.Home || bug.On(bug.MixDecisions)
 }

@@ -98,11 +98,11 @@ func decisionsSize(s *decision.State) int {
 	if s.Guard != nil {
 		size += 1 + len(s.Guard.Encoded())
 	}
-	for i := range s.Sites {
-		size += len(s.Sites[i].Datacentre) + 7*10 + len(s.Sites[i].Founders)*diskBytes
+	for i := range s.Datacentres {
+		size += len(s.Datacentres[i].Name) + 7*10 + len(s.Datacentres[i].Founders)*diskBytes
 	}
-	for _, r := range s.RemovedSites {
-		size += 2 + len(r.Name) + len(r.Datacentre)
+	for _, r := range s.RemovedDatacentres {
+		size += 2 + len(r.ID) + len(r.Name)
 	}
 	return size
 }

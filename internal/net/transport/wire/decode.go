@@ -443,28 +443,28 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 		Voted:      in.GetVoted(), Wall: in.GetWall(),
 		Members: members, Layouts: live, Digest: digest, Wants: wanted,
 	}
-	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, siteOf(in, &out), decisionsOf(in, &out))
+	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, datacentreOf(in, &out), decisionsOf(in, &out))
 	return out, err
 }
 
-// siteOf decodes what a gossip message says about the sites of a divided cluster.
-func siteOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
-	out.Site = in.GetSite()
-	if err := checkText("site", out.Site, 0, ring.MaxZoneBytes); err != nil {
+// datacentreOf decodes what a gossip message says about the datacentres of a divided cluster.
+func datacentreOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
+	out.DatacentreID = in.GetSite()
+	if err := checkText("site", out.DatacentreID, 0, ring.MaxZoneBytes); err != nil {
 		return err
 	}
-	if n := len(in.GetSites()); n > decision.MaxSites {
-		return fmt.Errorf("there are %d sites; the limit is %d", n, decision.MaxSites)
+	if n := len(in.GetSites()); n > decision.MaxDatacentres {
+		return fmt.Errorf("there are %d sites; the limit is %d", n, decision.MaxDatacentres)
 	}
 	for _, s := range in.GetSites() {
-		v := core.SiteVersion{Name: s.GetName(), Decided: s.GetDecided()}
-		if err := checkText("site", v.Name, 0, ring.MaxZoneBytes); err != nil {
+		v := core.DatacentreVersion{ID: s.GetName(), Decided: s.GetDecided()}
+		if err := checkText("site", v.ID, 0, ring.MaxZoneBytes); err != nil {
 			return err
 		}
 		if v.Stamp, err = stamp(s.GetNumber(), s.GetDigest(), s.GetPhase()); err != nil {
 			return err
 		}
-		out.Sites = append(out.Sites, v)
+		out.Datacentres = append(out.Datacentres, v)
 	}
 	return nil
 }
@@ -508,7 +508,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Addr:        in.Addr,
 		Zone:        in.Zone,
 		Datacentre:  in.Datacentre,
-		Site:        in.Site,
+		HomeID:      in.Site,
 		Weight:      in.Weight,
 		Instance:    in.Instance,
 		Start:       in.Start,

@@ -318,10 +318,10 @@ func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	out.Wants = s.Wants
 	out.Decided, out.Decisions = s.Decided, encodeDecisions(&s.Decisions)
 	out.Expect, out.Refusal, out.Wall = uint32(s.Expect), s.Refusal, s.Wall
-	out.Site = s.Site
-	for _, v := range s.Sites {
+	out.Site = s.DatacentreID
+	for _, v := range s.Datacentres {
 		out.Sites = append(out.Sites, &dynamov1.SiteVersion{
-			Name: v.Name, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: dynamov1.Phase(v.Stamp.Phase), Decided: v.Decided,
+			Name: v.ID, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: dynamov1.Phase(v.Stamp.Phase), Decided: v.Decided,
 		})
 	}
 	return out
@@ -348,7 +348,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Delivered:    m.Delivered,
 		Stopped:      m.Stopped,
 		DiskHangs:    m.DiskHangs,
-		Site:         m.Site,
+		Site:         m.HomeID,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,
 		Lacks:        m.Lag.Keys,

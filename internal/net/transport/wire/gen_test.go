@@ -192,7 +192,7 @@ func genMember(t *rapid.T) core.Member {
 		Copied:      rapid.Uint64().Draw(t, "copied"),
 		Fill:        genFill(t),
 		Compared:    rapid.Uint64().Draw(t, "compared"),
-		Site:        rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site"),
+		HomeID:      rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site"),
 	}
 }
 
@@ -223,9 +223,9 @@ func genState(t *rapid.T) core.GossipState {
 	s.Layouts.Phase = genStamp(t).Phase
 	s.Digest = genDigest(t)
 	s.Decided, s.Decisions = rapid.Uint64().Draw(t, "decided"), genDecisions(t)
-	s.Site = rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site")
+	s.DatacentreID = rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site")
 	for range rapid.IntRange(0, 2).Draw(t, "sites") {
-		s.Sites = append(s.Sites, core.SiteVersion{Name: rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "name"), Stamp: genStamp(t), Decided: rapid.Uint64().Draw(t, "decided there")})
+		s.Datacentres = append(s.Datacentres, core.DatacentreVersion{ID: rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "name"), Stamp: genStamp(t), Decided: rapid.Uint64().Draw(t, "decided there")})
 	}
 	s.Expect, s.Refusal = rapid.IntRange(0, 5).Draw(t, "expect"), rapid.StringN(0, 9, 9).Draw(t, "refusal")
 	if rapid.Bool().Draw(t, "asks for records") {
@@ -516,10 +516,10 @@ func samples(tb testing.TB) []core.Message {
 		Number: 5, Voters: []decision.Disk{disk}, Leaving: []decision.Leaving{{Disk: disk, Replacement: "n2"}},
 		Removed: []decision.Removal{{Disk: disk, Forced: true, Until: math.MaxUint64}}, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2},
 		Moved: name, Cancelled: name, Stop: decision.Stop{Node: "n1", Start: 6, Until: 7}, Format: 8, Home: "eu", Drain: 9,
-		Sites:        []decision.Site{{Datacentre: "us", Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}, Founders: []decision.Disk{disk}, Layout: name}},
-		RemovedSites: []decision.RemovedSite{{Name: "0123", Datacentre: "us"}},
-		Guard:        sampleGuard(tb, []decision.Disk{disk}),
-		Fallbacks:    decision.Fallbacks{Limit: 3, EverLimited: true},
+		Datacentres:        []decision.Datacentre{{Name: "us", Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}, Founders: []decision.Disk{disk}, Layout: name}},
+		RemovedDatacentres: []decision.RemovedDatacentre{{ID: "0123", Name: "us"}},
+		Guard:              sampleGuard(tb, []decision.Disk{disk}),
+		Fallbacks:          decision.Fallbacks{Limit: 3, EverLimited: true},
 	}
 	next := decided
 	next.Number++
@@ -529,7 +529,7 @@ func samples(tb testing.TB) []core.Message {
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
-			Delivered: true, Stopped: true, DiskHangs: true, Site: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
+			Delivered: true, Stopped: true, DiskHangs: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},
@@ -538,8 +538,8 @@ func samples(tb testing.TB) []core.Message {
 			Chunk:    []core.Bucket{{Index: 3, Processes: 11, Records: 12, Heartbeats: []uint64{5, 0, 1 << 40}}},
 			Versions: []core.RecordVersion{{Member: 13, Incarnation: 2, Changed: 6, Heartbeat: 7}},
 		},
-		Wants: []uint64{14, 15},
-		Site:  "us", Sites: []core.SiteVersion{{Name: "ap", Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Decided: 6}},
+		Wants:        []uint64{14, 15},
+		DatacentreID: "us", Datacentres: []core.DatacentreVersion{{ID: "ap", Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Decided: 6}},
 
 		Decided: 5, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}

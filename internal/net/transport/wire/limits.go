@@ -162,13 +162,13 @@ func exceptSize(except []uint32) int { return fieldBytes + indexBytes*len(except
 
 func stateSize(s core.GossipState) int {
 	size := 3*fieldBytes + 3*fixedBytes + 4*varintBytes + decisionsSize(&s.Decisions) + len(s.Refusal)
-	size += fieldBytes + len(s.Site)
-	for i := range s.Sites {
-		size += 3*fieldBytes + fixedBytes + 2*varintBytes + len(s.Sites[i].Name)
+	size += fieldBytes + len(s.DatacentreID)
+	for i := range s.Datacentres {
+		size += 3*fieldBytes + fixedBytes + 2*varintBytes + len(s.Datacentres[i].ID)
 	}
 	for i := range s.Members {
 		m := &s.Members[i]
-		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.Site)
+		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.HomeID)
 	}
 	for _, l := range s.Layouts.Live {
 		size += layoutSize(l)

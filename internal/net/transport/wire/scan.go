@@ -31,7 +31,7 @@ const (
 	gossipStateField    = 1
 	stateMembers        = 2
 	stateVersions       = 7 // the layouts and the buckets have the numbers in between
-	stateSites          = 23
+	stateDatacentres    = 23
 	pullReplyItems      = 1
 	envelopeTreeCompare = 25
 	envelopeTreeDiffer  = 26
@@ -113,7 +113,7 @@ func (s *scan) gossip(b []byte) error {
 		if err := s.count(v, stateMembers, stateVersions); err != nil {
 			return err
 		}
-		return s.count(v, stateSites, stateSites)
+		return s.count(v, stateDatacentres, stateDatacentres)
 	})
 }
 

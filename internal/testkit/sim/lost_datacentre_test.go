@@ -34,7 +34,7 @@ func lostDatacentre(t *testing.T) string {
 	s.key = s.history.keys[0]
 	s.inject(Fault{Kind: Lose, For: 100 * time.Hour, Nodes: 1<<1 | 1<<3 | 1<<5 | 1<<6})
 	s.runUntil(s.now + 30*time.Second)
-	if s.report.Stats.Sites.Lost != 1 {
+	if s.report.Stats.Datacentres.Lost != 1 {
 		t.Fatal("us is not removed")
 	}
 	s.write(s.eu, true)
@@ -65,10 +65,10 @@ func lostDatacentre(t *testing.T) string {
 func TestLostDatacentreEndsDivision(t *testing.T) {
 	s := newPlaces(t)
 	s.inject(Fault{Kind: Lose, For: 100 * time.Hour, Nodes: 1<<1 | 1<<3 | 1<<5})
-	for s.report.Stats.Sites.Lost == 0 {
+	for s.report.Stats.Datacentres.Lost == 0 {
 		s.runUntil(s.now + time.Millisecond)
 	}
-	if s.hasSites() {
+	if s.areDatacentresApart() {
 		t.Error("the cluster counts as divided")
 	}
 }

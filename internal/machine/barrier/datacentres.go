@@ -11,19 +11,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// site is what a barrier needs to know of its source or target.
-type site struct {
-	name   string
-	layout *ring.Layout // nil while it changes, or if the site is not known
+// datacentre is what a barrier needs to know of its source or target.
+type datacentre struct {
+	id     string
+	layout *ring.Layout // nil while it changes, or if the datacentre is not known
 	drain  uint64       // see decision.State
 }
 
-func (m *Machine) site(name string) site {
-	s := site{name: name}
+func (m *Machine) datacentre(id string) datacentre {
+	s := datacentre{id: id}
 	var layouts core.LayoutState
-	if name == m.view.Site {
+	if id == m.view.HomeID {
 		layouts, s.drain = m.view.Layouts, m.view.Drain
-	} else if other := m.view.FindSite(name); other != nil {
+	} else if other := m.view.FindDatacentre(id); other != nil {
 		layouts, s.drain = other.Layouts, other.Decisions.Drain
 	}
 	if layouts.Phase == core.PhaseDone {
@@ -34,23 +34,23 @@ func (m *Machine) site(name string) site {
 
 // scope says which nodes take part in a barrier.
 type scope struct {
-	source, target site
+	source, target datacentre
 	skipped        []id.Node
-	members        []id.Node // of both sites, without the skipped ones; sorted
+	members        []id.Node // of both datacentres, without the skipped ones; sorted
 	digest         uint64    // see core.Barrier.Members; 0: no barrier is possible
 }
 
 // scope returns the scope that a barrier has in the present view.
 func (m *Machine) scope(source, target string, skipped []id.Node) scope {
-	s := scope{source: m.site(source), target: m.site(target), skipped: skipped}
+	s := scope{source: m.datacentre(source), target: m.datacentre(target), skipped: skipped}
 	if s.source.layout == nil || s.target.layout == nil {
 		return s
 	}
 	b := fmt.Appendln(nil, s.source.layout.Name().Digest, s.source.drain, s.target.layout.Name().Digest, s.target.drain)
 	for _, p := range m.members {
-		if (p.site == source || p.site == target) && !slices.Contains(skipped, p.node) {
+		if (p.datacentreID == source || p.datacentreID == target) && !slices.Contains(skipped, p.node) {
 			s.members = append(s.members, p.node)
-			b = fmt.Appendln(b, p.node, p.start, p.site)
+			b = fmt.Appendln(b, p.node, p.start, p.datacentreID)
 		}
 	}
 	s.digest = max(1, xxhash.Sum64(b))
@@ -59,7 +59,7 @@ func (m *Machine) scope(source, target string, skipped []id.Node) scope {
 
 // isCurrent reports whether a scope is still that of the present view.
 func (m *Machine) isCurrent(s *scope) bool {
-	return m.scope(s.source.name, s.target.name, s.skipped).digest == s.digest
+	return m.scope(s.source.id, s.target.id, s.skipped).digest == s.digest
 }
 
 func (s *scope) has(n id.Node) bool {
@@ -68,11 +68,11 @@ func (s *scope) has(n id.Node) bool {
 }
 
 // owners returns the owners of a partition that take part.
-func (s *scope) owners(in site, p ring.Partition) []id.Node {
+func (s *scope) owners(in datacentre, p ring.Partition) []id.Node {
 	return slices.DeleteFunc(slices.Clone(in.layout.Owners(p)), func(n id.Node) bool { return !s.has(n) })
 }
 
-// canPass reports whether each owner takes part or is skipped, and each partition has one that takes part in both sites.
+// canPass reports whether each owner takes part or is skipped, and each partition has one that takes part in both datacentres.
 func (s *scope) canPass() bool {
 	if s.digest == 0 {
 		return false

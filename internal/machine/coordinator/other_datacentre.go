@@ -9,9 +9,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// otherSite is the wait of a sloppy read for an owner in another datacentre. Fallbacks and empty disks can make up a quorum,
-// but would answer "not found" for a key that the cluster has (scenario empty-site-read). The answer is merged, and is no vote.
-type otherSite struct {
+// otherDatacentre is the wait of a sloppy read for an owner in another datacentre. Fallbacks and empty disks can make up a quorum,
+// but would answer "not found" for a key that the cluster has (scenario empty-datacentre-read). The answer is merged, and is no vote.
+type otherDatacentre struct {
 	// asked is the owner that was asked last. It is empty if the read has asked none.
 	asked id.Node
 	// votes are the votes of the quorum that the read had before it waited.
@@ -22,7 +22,7 @@ type otherSite struct {
 	waiting bool
 }
 
-func (o *otherSite) due() time.Duration {
+func (o *otherDatacentre) due() time.Duration {
 	if !o.waiting {
 		return core.Never
 	}
@@ -31,9 +31,9 @@ func (o *otherSite) due() time.Duration {
 
 // awaits reports whether a read that has its quorum must wait for another datacentre. It asks one owner after the other, for
 // up to half of the time that the request has left.
-func (o *otherSite) awaits(now core.Now, r *request, votes quorum.Tally, out *core.Out) bool {
+func (o *otherDatacentre) awaits(now core.Now, r *request, votes quorum.Tally, out *core.Out) bool {
 	o.waiting = false
-	if len(r.c.view.Sites) == 0 || !r.rule.Sloppy || r.hasFilledAnswer() || bug.On(bug.ReadEmptySite) {
+	if len(r.c.view.OtherDatacentres) == 0 || !r.rule.Sloppy || r.hasFilledAnswer() || bug.On(bug.ReadEmptySite) {
 		return false
 	}
 	switch {
@@ -62,8 +62,8 @@ func (r *request) hasFilledAnswer() bool {
 func (r *request) nearestForeignOwner() id.Node {
 	var nearest core.Peer
 	v := r.c.view
-	for i := range v.Sites {
-		for _, n := range v.Sites[i].Layouts.Reading().Owners(r.partition) {
+	for i := range v.OtherDatacentres {
+		for _, n := range v.OtherDatacentres[i].Layouts.Reading().Owners(r.partition) {
 			p, _ := v.Peer(n)
 			usable := v.IsForeign(n) && p.Status == core.Alive && !p.Filling && !r.skips(n) && r.calls.anyPart(n) == nil
 			if usable && (nearest.ID == "" || p.Trip < nearest.Trip) {

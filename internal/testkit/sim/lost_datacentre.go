@@ -12,11 +12,11 @@ import (
 // A datacentre can be lost whole. An operator removes it, and its nodes return later, with empty or old disks. Then the
 // operator gives the datacentre its own copies again. What only its disks had is lost, as with removed nodes.
 
-// maxSiteRemovals limits the requests to remove a datacentre. The other nodes must first consider all its nodes dead.
-const maxSiteRemovals = 120
+// maxDatacentreRemovals limits the requests to remove a datacentre. The other nodes must first consider all its nodes dead.
+const maxDatacentreRemovals = 120
 
-// drawLostSite lets a datacentre be lost in a third of the runs, and be drained and removed in another third.
-func (p *Plan) drawLostSite(rng *rand.Rand) {
+// drawLostDatacentre lets a datacentre be lost in a third of the runs, and be drained and removed in another third.
+func (p *Plan) drawLostDatacentre(rng *rand.Rand) {
 	f := Fault{At: p.Length/4 + drawTime(rng, p.Length/2), For: drawDuration(rng), Kind: Lose}
 	f.Nodes = p.nodesOf(pick(rng, "eu", "us"))
 	if third := rng.IntN(3); third < 2 {
@@ -25,17 +25,17 @@ func (p *Plan) drawLostSite(rng *rand.Rand) {
 	}
 }
 
-// loseSite begins to drain a datacentre or cuts its power, if the other one can go on with its own copies.
-func (w *crew) loseSite(i int, f *Fault) bool {
+// loseDatacentre begins to drain a datacentre or cuts its power, if the other one can go on with its own copies.
+func (w *crew) loseDatacentre(i int, f *Fault) bool {
 	o := &operator{fault: i, kind: Lose, within: f.For}
 	for p := range w.membersIn(f.Nodes) {
 		o.datacentre = w.datacentre(p.id)
 	}
 	switch {
-	case f.Drains && w.hasSites():
+	case f.Drains && w.areDatacentresApart():
 		o.draining, o.next = true, w.now+pick(w.rng, 2*operatorPause, drainPatience, drainPatience, drainPatience)
-	case w.mayLoseSite(o):
-		w.cutSitePower(o)
+	case w.mayLoseDatacentre(o):
+		w.cutDatacentrePower(o)
 	default:
 		return false
 	}
@@ -43,15 +43,15 @@ func (w *crew) loseSite(i int, f *Fault) bool {
 	return true
 }
 
-// mayLoseSite reports whether both datacentres have all their copies, and no other operator is at work.
-func (w *crew) mayLoseSite(o *operator) bool {
+// mayLoseDatacentre reports whether both datacentres have all their copies, and no other operator is at work.
+func (w *crew) mayLoseDatacentre(o *operator) bool {
 	w.updateRestored()
 	incomplete := func(p *process) bool { return p.created && (!p.joined || p.lostDisk.notRestored) }
 	works := func(other *operator) bool { return other != o && other.state != opDone }
-	return w.hasSites() && !slices.ContainsFunc(w.operators, works) && !slices.ContainsFunc(w.nodes, incomplete)
+	return w.areDatacentresApart() && !slices.ContainsFunc(w.operators, works) && !slices.ContainsFunc(w.nodes, incomplete)
 }
 
-func (w *crew) cutSitePower(o *operator) {
+func (w *crew) cutDatacentrePower(o *operator) {
 	for p := range w.membersIn(w.plan.Faults[o.fault].Nodes) {
 		if p.up {
 			w.crash(p)
@@ -64,7 +64,7 @@ func (w *crew) cutSitePower(o *operator) {
 func (w *crew) operateLoss(o *operator) {
 	switch o.state {
 	case opAsking:
-		if w.healing || o.asked > maxSiteRemovals {
+		if w.healing || o.asked > maxDatacentreRemovals {
 			w.endOperator(o)
 			for _, p := range w.lostNodes(o) {
 				if p.created && !p.up {
@@ -109,14 +109,14 @@ func (w *crew) lossAnswered(o *operator) {
 		w.endOperator(o)
 		return
 	}
-	w.report.Stats.Sites.Lost++
-	w.divided, w.apart, w.siteLost = false, false, true
+	w.report.Stats.Datacentres.Lost++
+	w.divided, w.apart, w.datacentreLost = false, false, true
 	lost := w.lostNodes(o)
 	for _, p := range lost {
 		p.created = false // so that the others do not name it as a seed
 	}
 	if len(lost) > 0 {
-		w.sites[lost[0].site].gone = true
+		w.datacentres[lost[0].home].gone = true
 	}
 	for _, p := range lost {
 		each := &operator{fault: o.fault, kind: Remove, node: p, within: o.within + drawTime(w.rng, 10*time.Second)}
@@ -126,5 +126,5 @@ func (w *crew) lossAnswered(o *operator) {
 	o.state = opAway
 }
 
-// isSiteName reports whether the owner of a hint is another site. A site that was removed is in no view.
-func isSiteName(owner id.Node) bool { return owner[0] == '_' }
+// isDatacentreOwner reports whether the owner of a hint is another datacentre. A datacentre that was removed is in no view.
+func isDatacentreOwner(owner id.Node) bool { return owner[0] == '_' }

@@ -70,21 +70,21 @@ func cutBetween(w *world, a, b []*node, cut bool) {
 	}
 }
 
-// describeSite returns the datacentre of a node's site, its phase and the members of its layout, and the other sites. The
-// first site stands as "".
-func describeSite(n *node) string {
+// describeDatacentre returns the name of a node's home, its phase and the members of its layout, and the other datacentres. The
+// first datacentre stands as "".
+func describeDatacentre(n *node) string {
 	st := n.machine.Status()
-	label := func(site string, d *decision.State) string {
-		if site == "" {
+	label := func(dc string, d *decision.State) string {
+		if dc == "" {
 			return ""
 		}
 		return d.Home
 	}
-	text := fmt.Sprintf("%q %v %v", label(st.Member(n.cfg.Self).Site, &st.Decisions), st.Layouts.Phase, membersOf(st.Layouts))
+	text := fmt.Sprintf("%q %v %v", label(st.Member(n.cfg.Self).HomeID, &st.Decisions), st.Layouts.Phase, membersOf(st.Layouts))
 	var others []string
-	for i := range n.view.Sites {
-		s := &n.view.Sites[i]
-		others = append(others, fmt.Sprintf(", knows %q %v", label(s.Name, &s.Decisions), membersOf(s.Layouts)))
+	for i := range n.view.OtherDatacentres {
+		s := &n.view.OtherDatacentres[i]
+		others = append(others, fmt.Sprintf(", knows %q %v", label(s.ID, &s.Decisions), membersOf(s.Layouts)))
 	}
 	slices.Sort(others)
 	return text + strings.Join(others, "")
@@ -97,10 +97,10 @@ func membersOf(l core.LayoutState) (all []id.Node) {
 	return all
 }
 
-func expectSites(t *testing.T, when string, nodes []*node, want string) {
+func expectDatacentres(t *testing.T, when string, nodes []*node, want string) {
 	t.Helper()
 	for _, n := range nodes {
-		if got := describeSite(n); got != want {
+		if got := describeDatacentre(n); got != want {
 			t.Errorf("%s, %s has %s; want %s", when, n.cfg.Self, got, want)
 		}
 		var voters []id.Node
@@ -120,7 +120,7 @@ func TestDivision(t *testing.T) {
 	}
 }
 
-// testDivision divides a cluster whose nodes have slow disks, so that some change their site long before others.
+// testDivision divides a cluster whose nodes have slow disks, so that some change their home long before others.
 func testDivision(t *testing.T, seed uint64) {
 	t.Helper()
 	w, eu, us := stretch(t)
@@ -130,7 +130,7 @@ func testDivision(t *testing.T, seed uint64) {
 	w.disk = func() time.Duration { return time.Duration(w.rng.Int64N(int64(time.Second))) }
 	w.network = func() (time.Duration, int) { return time.Millisecond, min(1, w.rng.IntN(3)) }
 	w.sending = func(e *core.Envelope) {
-		if s := stateOf(e); s.Site == "us" && len(s.Layouts.Live) > 0 && s.Layouts.Newest().Has("n1") {
+		if s := stateOf(e); s.DatacentreID == "us" && len(s.Layouts.Live) > 0 && s.Layouts.Newest().Has("n1") {
 			t.Errorf("%s sends the layout of eu as that of us", e.From)
 		}
 	}
@@ -138,8 +138,8 @@ func testDivision(t *testing.T, seed uint64) {
 	w.network, w.disk = func() (time.Duration, int) { return time.Millisecond, 1 }, func() time.Duration { return time.Millisecond }
 	w.run(time.Minute)
 	inEU, inUS := `"" stable [n1 n2 n3], knows "us" [n4 n5 n6]`, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`
-	expectSites(t, "after the division", eu, inEU)
-	expectSites(t, "after the division", us, inUS)
+	expectDatacentres(t, "after the division", eu, inEU)
+	expectDatacentres(t, "after the division", us, inUS)
 	for _, n := range slices.Concat(eu, us) {
 		n.crash()
 	}
@@ -147,15 +147,15 @@ func testDivision(t *testing.T, seed uint64) {
 		n.restart(t)
 	}
 	w.run(10 * time.Second)
-	expectSites(t, "after a restart of all", eu, inEU)
-	expectSites(t, "after a restart of all", us, inUS)
+	expectDatacentres(t, "after a restart of all", eu, inEU)
+	expectDatacentres(t, "after a restart of all", us, inUS)
 	if len(w.faults) > 0 {
 		t.Error(w.faults)
 	}
 }
 
 // While the link is cut, each datacentre replaces a node. Afterwards both changes stand.
-func TestSitesChangeAlone(t *testing.T) {
+func TestDatacentresChangeAlone(t *testing.T) {
 	w, eu, us := stretch(t)
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
@@ -169,19 +169,19 @@ func TestSitesChangeAlone(t *testing.T) {
 	us[0].request(core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n5"}})
 	w.run(30 * time.Second)
 	eu, us = []*node{eu[0], eu[2], n7}, []*node{us[0], us[2], n8}
-	expectSites(t, "during the cut", eu, `"" stable [n1 n3 n7], knows "us" [n4 n5 n6]`)
-	expectSites(t, "during the cut", us, `"us" stable [n4 n6 n8], knows "" [n1 n2 n3]`)
+	expectDatacentres(t, "during the cut", eu, `"" stable [n1 n3 n7], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "during the cut", us, `"us" stable [n4 n6 n8], knows "" [n1 n2 n3]`)
 	cutBetween(w, w.nodes, w.nodes, false)
 	w.run(time.Minute)
-	expectSites(t, "after the cut", eu, `"" stable [n1 n3 n7], knows "us" [n4 n6 n8]`)
-	expectSites(t, "after the cut", us, `"us" stable [n4 n6 n8], knows "" [n1 n3 n7]`)
+	expectDatacentres(t, "after the cut", eu, `"" stable [n1 n3 n7], knows "us" [n4 n6 n8]`)
+	expectDatacentres(t, "after the cut", us, `"us" stable [n4 n6 n8], knows "" [n1 n3 n7]`)
 	if len(w.faults) > 0 {
 		t.Error(w.faults)
 	}
 }
 
 // A datacentre that is lost is removed by one command in another one. When it returns, its nodes are refused.
-func TestRemovedSite(t *testing.T) {
+func TestRemovedDatacentre(t *testing.T) {
 	for _, lost := range []string{"eu", "us"} {
 		w, eu, us := stretch(t)
 		undivided := maps.Clone(us[2].store.saved)
@@ -212,8 +212,8 @@ func TestRemovedSite(t *testing.T) {
 		}
 		w.run(10 * time.Second)
 		for _, n := range left {
-			if st := n.machine.Status(); len(n.view.Sites) > 0 || len(st.Members) != 3 || st.Layouts.Phase != core.PhaseDone {
-				t.Errorf("without %s, %s has %s and %d members", lost, n.cfg.Self, describeSite(n), len(st.Members))
+			if st := n.machine.Status(); len(n.view.OtherDatacentres) > 0 || len(st.Members) != 3 || st.Layouts.Phase != core.PhaseDone {
+				t.Errorf("without %s, %s has %s and %d members", lost, n.cfg.Self, describeDatacentre(n), len(st.Members))
 			}
 		}
 		if err := gone[0].begin(); err != nil {
@@ -239,8 +239,8 @@ func TestRemovedSite(t *testing.T) {
 		}
 		w.run(30 * time.Second)
 		for _, n := range slices.Concat(eu, us) {
-			if len(n.view.Sites) != 1 {
-				t.Errorf("%s has %s", n.cfg.Self, describeSite(n))
+			if len(n.view.OtherDatacentres) != 1 {
+				t.Errorf("%s has %s", n.cfg.Self, describeDatacentre(n))
 			}
 		}
 	}
@@ -260,12 +260,12 @@ func rebuild(t *testing.T, w *world, lost string, left, gone []*node) {
 		if nodes[0] == gone[0] {
 			own, other = gone, left
 		}
-		expectSites(t, "after "+lost+" was built again", nodes, siteOf(own, lost)+" stable "+namesOf(own)+", knows "+siteOf(other, lost)+" "+namesOf(other))
+		expectDatacentres(t, "after "+lost+" was built again", nodes, datacentreOf(own, lost)+" stable "+namesOf(own)+", knows "+datacentreOf(other, lost)+" "+namesOf(other))
 	}
 }
 
-// siteOf returns how describeSite shows the site of some nodes after the loss of a datacentre.
-func siteOf(nodes []*node, lost string) string {
+// datacentreOf returns how describeDatacentre shows the home of some nodes after the loss of a datacentre.
+func datacentreOf(nodes []*node, lost string) string {
 	if d := nodes[0].cfg.Datacentre; d == "us" || lost == "eu" {
 		return strconv.Quote(d)
 	}
@@ -281,7 +281,7 @@ func namesOf(nodes []*node) string {
 }
 
 // A third datacentre joins a divided cluster.
-func TestThirdSite(t *testing.T) {
+func TestThirdDatacentre(t *testing.T) {
 	w, eu, us := stretch(t)
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
@@ -292,9 +292,9 @@ func TestThirdSite(t *testing.T) {
 	}
 	eu[1].divide(t, core.Copies{Datacentre: "ap", Replicas: 2})
 	w.run(30 * time.Second)
-	expectSites(t, "with ap", eu[:3], `"" stable [n1 n2 n3], knows "ap" [n7 n8], knows "us" [n4 n5 n6]`)
-	expectSites(t, "with ap", us[:3], `"us" stable [n4 n5 n6], knows "" [n1 n2 n3], knows "ap" [n7 n8]`)
-	expectSites(t, "with ap", ap, `"ap" stable [n7 n8], knows "" [n1 n2 n3], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "with ap", eu[:3], `"" stable [n1 n2 n3], knows "ap" [n7 n8], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "with ap", us[:3], `"us" stable [n4 n5 n6], knows "" [n1 n2 n3], knows "ap" [n7 n8]`)
+	expectDatacentres(t, "with ap", ap, `"ap" stable [n7 n8], knows "" [n1 n2 n3], knows "us" [n4 n5 n6]`)
 }
 
 // A new datacentre has nobody to go back to while it copies its first data, so this cannot be cancelled.
@@ -319,7 +319,7 @@ func TestFirstCopiesAreNotCancelled(t *testing.T) {
 	if r := us[0].replies; len(r) != 1 || r[0].Result.Code != core.CodeRefused {
 		t.Errorf("the answer is %+v", r)
 	}
-	expectSites(t, "after the refusal", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
+	expectDatacentres(t, "after the refusal", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
 }
 
 // A node that is started with the name of another datacentre and with MoveFrom moves there.
@@ -330,16 +330,16 @@ func TestNodeMovesToAnotherDatacentre(t *testing.T) {
 	us[2].cfg.Datacentre, us[2].cfg.MoveFrom = "eu", "us"
 	us[2].restart(t)
 	w.run(time.Minute)
-	expectSites(t, "after the move of n6", append(eu, us[2]), `"" stable [n1 n2 n3 n6], knows "us" [n4 n5]`)
+	expectDatacentres(t, "after the move of n6", append(eu, us[2]), `"" stable [n1 n2 n3 n6], knows "us" [n4 n5]`)
 	us[1].cfg.Datacentre, us[1].cfg.MoveFrom = "ap", "us"
 	us[1].restart(t)
 	w.run(time.Minute)
 	eu[0].divide(t, core.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(time.Minute)
-	expectSites(t, "after the move of n5", us[1:2], `"ap" stable [n5], knows "" [n1 n2 n3 n6], knows "us" [n4]`)
+	expectDatacentres(t, "after the move of n5", us[1:2], `"ap" stable [n5], knows "" [n1 n2 n3 n6], knows "us" [n4]`)
 }
 
-// A node was off during the division. It enters the site of its datacentre, although the first one is cut off.
+// A node was off during the division. It enters its own datacentre, although the first one is cut off.
 func TestReturnAfterTheDivision(t *testing.T) {
 	w, eu, us := stretch(t)
 	us[2].crash()
@@ -349,10 +349,10 @@ func TestReturnAfterTheDivision(t *testing.T) {
 	cutBetween(w, eu, us, true)
 	us[2].restart(t)
 	w.run(time.Minute)
-	expectSites(t, "during the cut", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
+	expectDatacentres(t, "during the cut", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
 }
 
-// founding returns a cluster that has decided which nodes found a site in us. The link is cut before these hear of it.
+// founding returns a cluster that has decided which nodes found the datacentre us. The link is cut before these hear of it.
 func founding(t *testing.T) (w *world, eu, us []*node) {
 	t.Helper()
 	w, eu, us = stretch(t)
@@ -360,7 +360,7 @@ func founding(t *testing.T) (w *world, eu, us []*node) {
 	decided := func() bool {
 		return slices.ContainsFunc(eu, func(n *node) bool {
 			st := n.machine.Status()
-			s, _ := st.Decisions.FindSite("us")
+			s, _ := st.Decisions.DatacentreNamed("us")
 			return len(s.Founders) > 0
 		})
 	}
@@ -374,7 +374,7 @@ func founding(t *testing.T) (w *world, eu, us []*node) {
 	return w, eu, us
 }
 
-// The founders of a site were cut off before they heard of it, and the first site has changed its layout since.
+// The founders of a datacentre were cut off before they heard of it, and the first datacentre has changed its layout since.
 func TestMissedFounding(t *testing.T) {
 	w, eu, us := founding(t)
 	w.run(30 * time.Second)
@@ -383,22 +383,22 @@ func TestMissedFounding(t *testing.T) {
 	w.run(30 * time.Second)
 	cutBetween(w, w.nodes, w.nodes, false)
 	w.run(time.Minute)
-	expectSites(t, "after the cut", append(eu, n7), `"" stable [n1 n2 n3 n7], knows "us" [n4 n5 n6]`)
-	expectSites(t, "after the cut", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3 n7]`)
+	expectDatacentres(t, "after the cut", append(eu, n7), `"" stable [n1 n2 n3 n7], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "after the cut", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3 n7]`)
 }
 
-// A founder of a site has lost its disk before the site began. The others found it, and this node joins them.
+// A founder of a datacentre has lost its disk before the datacentre began. The others found it, and this node joins them.
 func TestFounderLosesItsDisk(t *testing.T) {
 	w, eu, us := founding(t)
 	us[2].crash()
 	us[2].beginEmpty(t, us[0])
 	cutBetween(w, eu, us, false)
 	w.run(time.Minute)
-	expectSites(t, "after the loss", eu, `"" stable [n1 n2 n3], knows "us" [n4 n5 n6]`)
-	expectSites(t, "after the loss", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
+	expectDatacentres(t, "after the loss", eu, `"" stable [n1 n2 n3], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "after the loss", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
 }
 
-// Founders of a site were removed before the site began. The one that is left founds it alone.
+// Founders of a datacentre were removed before the datacentre began. The one that is left founds it alone.
 func TestFoundersAreRemoved(t *testing.T) {
 	w, eu, us := founding(t)
 	us[1].crash()
@@ -408,11 +408,11 @@ func TestFoundersAreRemoved(t *testing.T) {
 	w.run(2 * time.Second)
 	cutBetween(w, eu, us, false)
 	w.run(time.Minute)
-	expectSites(t, "after the removal", eu, `"" stable [n1 n2 n3], knows "us" [n4]`)
-	expectSites(t, "after the removal", us[:1], `"us" stable [n4], knows "" [n1 n2 n3]`)
+	expectDatacentres(t, "after the removal", eu, `"" stable [n1 n2 n3], knows "us" [n4]`)
+	expectDatacentres(t, "after the removal", us[:1], `"us" stable [n4], knows "" [n1 n2 n3]`)
 }
 
-// A founder of a site has moved to another datacentre before the site began.
+// A founder of a datacentre has moved to another one before the founding.
 func TestFounderMoves(t *testing.T) {
 	w, eu, us := founding(t)
 	us[2].cfg.Datacentre = "eu"
@@ -420,6 +420,6 @@ func TestFounderMoves(t *testing.T) {
 	w.run(10 * time.Second)
 	cutBetween(w, eu, us, false)
 	w.run(time.Minute)
-	expectSites(t, "after the move", append(eu, us[2]), `"" stable [n1 n2 n3 n6], knows "us" [n4 n5]`)
-	expectSites(t, "after the move", us[:2], `"us" stable [n4 n5], knows "" [n1 n2 n3 n6]`)
+	expectDatacentres(t, "after the move", append(eu, us[2]), `"" stable [n1 n2 n3 n6], knows "us" [n4 n5]`)
+	expectDatacentres(t, "after the move", us[:2], `"us" stable [n4 n5], knows "" [n1 n2 n3 n6]`)
 }

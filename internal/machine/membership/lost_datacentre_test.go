@@ -13,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// lostSiteScenarios are about datacentres that were lost and removed.
-func lostSiteScenarios() []coretest.Scenario {
+// lostDatacentreScenarios are about datacentres that were lost and removed.
+func lostDatacentreScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "unknown-member", Bug: bug.RemoveKnownDisks, Run: unknownMember},
 		{Name: "undivided-disk", Bug: bug.RemoveKnownDisks, Run: undividedDisk},
@@ -23,7 +23,7 @@ func lostSiteScenarios() []coretest.Scenario {
 	}
 }
 
-func TestLostSiteScenarios(t *testing.T) { coretest.RunScenarios(t, lostSiteScenarios()) }
+func TestLostDatacentreScenarios(t *testing.T) { coretest.RunScenarios(t, lostDatacentreScenarios()) }
 
 // loses ends all nodes of a datacentre, and removes it at a node of another one.
 func (n *node) loses(t *testing.T, datacentre string, gone ...*node) {
@@ -93,7 +93,7 @@ func unknownMember(t *testing.T) string {
 	n7 := w.join(t, "n7", "us", "n4")
 	cutBetween(w, eu, []*node{n7}, true)
 	w.run(30 * time.Second)
-	if got := describeSite(us[0]); got != `"us" stable [n4 n5 n6 n7], knows "" [n1 n2 n3]` {
+	if got := describeDatacentre(us[0]); got != `"us" stable [n4 n5 n6 n7], knows "" [n1 n2 n3]` {
 		t.Fatalf("n4 has %s", got)
 	}
 	eu[0].loses(t, "us", append(us, n7)...)
@@ -120,7 +120,7 @@ func undividedDisk(t *testing.T) string {
 	}
 	n6.beginEmpty(t, us[0])
 	w.run(30 * time.Second)
-	expectSites(t, "after the return of n6", us, `"us" stable [n4 n5 n6], knows "eu" [n1 n2 n3]`)
+	expectDatacentres(t, "after the return of n6", us, `"us" stable [n4 n5 n6], knows "eu" [n1 n2 n3]`)
 	return ""
 }
 
@@ -140,7 +140,7 @@ func sameDatacentre(t *testing.T) string {
 			return fmt.Sprintf("%s stops: %v", n.cfg.Self, n.failed)
 		}
 	}
-	expectSites(t, "after us was added again", eu, `"" stable [n1 n2 n3], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "after us was added again", eu, `"" stable [n1 n2 n3], knows "us" [n4 n5 n6]`)
 	return ""
 }
 
@@ -156,7 +156,7 @@ func removalsEnd(t *testing.T) string {
 }
 
 // Nodes of a datacentre without copies of its own belong to the first one. When that is removed, they join again.
-func TestWaitingNodesOfALostSite(t *testing.T) {
+func TestWaitingNodesOfALostDatacentre(t *testing.T) {
 	w, eu, us := divided(t)
 	n7 := w.join(t, "n7", "ap", "n5")
 	w.run(10 * time.Second)
@@ -169,12 +169,12 @@ func TestWaitingNodesOfALostSite(t *testing.T) {
 	w.run(10 * time.Second)
 	us[1].divide(t, core.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(30 * time.Second)
-	expectSites(t, "with ap", us, `"us" stable [n4 n5 n6], knows "ap" [n7], knows "eu" [n1 n2 n3]`)
-	expectSites(t, "with ap", []*node{n7}, `"ap" stable [n7], knows "eu" [n1 n2 n3], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "with ap", us, `"us" stable [n4 n5 n6], knows "ap" [n7], knows "eu" [n1 n2 n3]`)
+	expectDatacentres(t, "with ap", []*node{n7}, `"ap" stable [n7], knows "eu" [n1 n2 n3], knows "us" [n4 n5 n6]`)
 }
 
 // A datacentre that another one than the first has removed can be added again.
-func TestSiteRemovedElsewhere(t *testing.T) {
+func TestDatacentreRemovedElsewhere(t *testing.T) {
 	w := spread(t, "eu", "eu", "us", "ap")
 	eu, us, ap := w.nodes[:2:2], w.nodes[2], w.nodes[3]
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1}, core.Copies{Datacentre: "us", Replicas: 1}, core.Copies{Datacentre: "ap", Replicas: 1})
@@ -184,11 +184,11 @@ func TestSiteRemovedElsewhere(t *testing.T) {
 	w.run(10 * time.Second)
 	eu[0].divide(t, core.Copies{Datacentre: "us", Replicas: 1})
 	w.run(30 * time.Second)
-	expectSites(t, "after us was added again", eu, `"" stable [n1 n2], knows "ap" [n4], knows "us" [n3]`)
+	expectDatacentres(t, "after us was added again", eu, `"" stable [n1 n2], knows "ap" [n4], knows "us" [n3]`)
 }
 
 // After the removal of the first datacentre, a restart changes nothing.
-func TestRestartAfterALostSite(t *testing.T) {
+func TestRestartAfterALostDatacentre(t *testing.T) {
 	w, eu, us := divided(t)
 	us[0].loses(t, "eu", eu...)
 	us = append(us, w.join(t, "n7", "us", "n4"))
@@ -197,14 +197,14 @@ func TestRestartAfterALostSite(t *testing.T) {
 		n.crash()
 	}
 	us[0].restart(t)
-	if st := us[0].machine.Status(); st.Member("n7").Site != st.Member("n4").Site {
-		t.Errorf("n4 has forgotten to which site n7 belongs")
+	if st := us[0].machine.Status(); st.Member("n7").HomeID != st.Member("n4").HomeID {
+		t.Errorf("n4 has forgotten to which datacentre n7 belongs")
 	}
 	for _, n := range us[1:] {
 		n.restart(t)
 	}
 	w.run(30 * time.Second)
-	expectSites(t, "after a restart", us, `"us" stable [n4 n5 n6 n7]`)
+	expectDatacentres(t, "after a restart", us, `"us" stable [n4 n5 n6 n7]`)
 	if v := us[0].machine.Status().Layouts.Newest().Name().Number; v > 9 {
 		t.Errorf("there were further layouts, up to %d", v)
 	}
@@ -214,7 +214,7 @@ func TestRestartAfterALostSite(t *testing.T) {
 }
 
 // If two datacentres remove each other, both go on alone, and say so.
-func TestSitesRemoveEachOther(t *testing.T) {
+func TestDatacentresRemoveEachOther(t *testing.T) {
 	w, eu, us := divided(t)
 	cutBetween(w, eu, us, true)
 	w.run(time.Minute)
@@ -226,8 +226,8 @@ func TestSitesRemoveEachOther(t *testing.T) {
 	}
 	cutBetween(w, eu, us, false)
 	w.run(2 * time.Minute)
-	expectSites(t, "after both removals", eu, `"" stable [n1 n2 n3]`)
-	expectSites(t, "after both removals", us, `"us" stable [n4 n5 n6]`)
+	expectDatacentres(t, "after both removals", eu, `"" stable [n1 n2 n3]`)
+	expectDatacentres(t, "after both removals", us, `"us" stable [n4 n5 n6]`)
 	if !slices.ContainsFunc(w.nodes, func(n *node) bool { return strings.Contains(n.notes(), "save both with 'dynamo backup'") }) {
 		t.Error("no node says that the others have removed it")
 	}

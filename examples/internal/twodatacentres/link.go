@@ -1,4 +1,4 @@
-package twosites
+package twodatacentres
 
 import (
 	"context"

@@ -109,8 +109,8 @@ func TestLongestNamesOfDatacentres(t *testing.T) {
 	w.run(30 * time.Second)
 	for _, n := range w.nodes {
 		n.restart(t)
-		if st := n.machine.Status(); st.Decisions.Home != n.cfg.Datacentre || len(st.Sites) != 1 {
-			t.Errorf("%s is in %q, and knows %d other datacentres", n.cfg.Self, st.Decisions.Home, len(st.Sites))
+		if st := n.machine.Status(); st.Decisions.Home != n.cfg.Datacentre || len(st.OtherDatacentres) != 1 {
+			t.Errorf("%s is in %q, and knows %d other datacentres", n.cfg.Self, st.Decisions.Home, len(st.OtherDatacentres))
 		}
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// readInEmptySite begins a get in a datacentre whose owners are not filled, and lets all of them answer.
-func readInEmptySite(t *testing.T, others core.Status) *bench {
-	b := newSiteBench(t)
+// readInEmptyDatacentre begins a get in a datacentre whose owners are not filled, and lets all of them answer.
+func readInEmptyDatacentre(t *testing.T, others core.Status) *bench {
+	b := newDatacentreBench(t)
 	v := b.Coordinator.view
-	v.Sites[0].Layouts = core.LayoutState{Live: v.Sites[0].Layouts.Live[1:], Phase: core.PhaseDone}
+	v.OtherDatacentres[0].Layouts = core.LayoutState{Live: v.OtherDatacentres[0].Layouts.Live[1:], Phase: core.PhaseDone}
 	for i := 2; i < len(v.Peers); i++ {
 		v.Peers[i].Status = others
 	}
@@ -26,9 +26,9 @@ func readInEmptySite(t *testing.T, others core.Status) *bench {
 	return b
 }
 
-// emptySiteRead is the scenario empty-site-read: only the other datacentre has x, and the first owner there fails.
-func emptySiteRead(t *testing.T) string {
-	b := readInEmptySite(t, core.Alive)
+// emptyDatacentreRead is the scenario empty-datacentre-read: only the other datacentre has x, and the first owner there fails.
+func emptyDatacentreRead(t *testing.T) string {
+	b := readInEmptyDatacentre(t, core.Alive)
 	if len(b.sent) != 1 {
 		return fmt.Sprintf("the read has asked %v in the other datacentre", b.targets())
 	}
@@ -42,16 +42,16 @@ func emptySiteRead(t *testing.T) string {
 	return ""
 }
 
-func TestEmptySiteAsksTheOtherOne(t *testing.T) {
-	if failure := emptySiteRead(t); failure != "" {
+func TestEmptyDatacentreAsksTheOtherOne(t *testing.T) {
+	if failure := emptyDatacentreRead(t); failure != "" {
 		t.Error(failure)
 	}
 }
 
 // A cut link does not make a sloppy read fail, whether or not the node has noticed it.
-func TestEmptySiteAnswersAlone(t *testing.T) {
+func TestEmptyDatacentreAnswersAlone(t *testing.T) {
 	for _, others := range []core.Status{core.Dead, core.Alive} {
-		b := readInEmptySite(t, others)
+		b := readInEmptyDatacentre(t, others)
 		for others == core.Alive && b.limiter.Running() > 0 {
 			b.pass(10 * time.Millisecond)
 		}

@@ -14,11 +14,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-func siteScenarios() []coretest.Scenario {
+func datacentreScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "site-disk", Bug: bug.CountAllSites, Run: siteDisk},
+		{Name: "datacentre-disk", Bug: bug.CountAllSites, Run: datacentreDisk},
 		{Name: "late-votes", Bug: bug.MixDecisions, Run: lateVotes},
-		{Name: "unheard-site", Bug: bug.ServeWithoutSites, Run: unheardSite},
+		{Name: "unheard-datacentre", Bug: bug.ServeWithoutSites, Run: unheardDatacentre},
 		{Name: "fill-moved", Bug: bug.LeaveFilling, Run: fillMoved},
 		{Name: "first-lock", Bug: bug.FirstGuardOnDemand, Run: firstLock},
 		{Name: "name-forgotten", Bug: bug.MoveByMistake, Run: nameForgotten},
@@ -26,7 +26,7 @@ func siteScenarios() []coretest.Scenario {
 	}
 }
 
-func TestSiteScenarios(t *testing.T) { coretest.RunScenarios(t, siteScenarios()) }
+func TestDatacentreScenarios(t *testing.T) { coretest.RunScenarios(t, datacentreScenarios()) }
 
 // divided returns a cluster whose two datacentres have their own copies.
 func divided(t *testing.T) (w *world, eu, us []*node) {
@@ -37,8 +37,8 @@ func divided(t *testing.T) (w *world, eu, us []*node) {
 	return w, eu, us
 }
 
-// siteDisk is the scenario site-disk: a node was down for six minutes, and returns while its datacentre is cut off.
-func siteDisk(t *testing.T) string {
+// datacentreDisk is the scenario datacentre-disk: a node was down for six minutes, and returns while its datacentre is cut off.
+func datacentreDisk(t *testing.T) string {
 	w, eu, us := divided(t)
 	cutBetween(w, eu, us, true)
 	for _, n := range []*node{eu[1], us[1]} {
@@ -83,13 +83,13 @@ func fillMoved(t *testing.T) string {
 	w.copying = func() time.Duration { return time.Minute }
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 2}, core.Copies{Datacentre: "us", Replicas: 2})
 	for range 600 { // until us has begun
-		if w.run(time.Second); len(us[0].view.Layouts.Live) == 2 && us[0].view.Site != "" {
+		if w.run(time.Second); len(us[0].view.Layouts.Live) == 2 && us[0].view.HomeID != "" {
 			break
 		}
 	}
 	from := us[0].view.Layouts.Live[0].Name()
 	if us[0].view.Layouts.Phase != core.PhaseCopy || eu[0].view.Layouts.Live[0].Name() != from {
-		t.Fatalf("us does not copy from eu: %s", describeSite(us[0]))
+		t.Fatalf("us does not copy from eu: %s", describeDatacentre(us[0]))
 	}
 	cutBetween(w, eu, us, true)
 	w.copying = func() time.Duration { return time.Second }
@@ -104,12 +104,12 @@ func fillMoved(t *testing.T) string {
 	}
 	cutBetween(w, eu, us, false)
 	w.run(5 * time.Minute)
-	expectSites(t, "after the cut", eu[:2], `"" stable [n1 n2], knows "us" [n4 n5 n6]`)
+	expectDatacentres(t, "after the cut", eu[:2], `"" stable [n1 n2], knows "us" [n4 n5 n6]`)
 	return ""
 }
 
-// unheardSite is the scenario unheard-site: n7 joins eu while the link is cut.
-func unheardSite(t *testing.T) string {
+// unheardDatacentre is the scenario unheard-datacentre: n7 joins eu while the link is cut.
+func unheardDatacentre(t *testing.T) string {
 	w, eu, us := divided(t)
 	cutBetween(w, eu, us, true)
 	cfg := config("n7")
@@ -125,8 +125,8 @@ func unheardSite(t *testing.T) string {
 		if w.run(time.Millisecond); n.view == nil {
 			continue
 		}
-		if len(n.view.Sites) != 1 {
-			return fmt.Sprintf("n7 serves and knows %d other datacentres", len(n.view.Sites))
+		if len(n.view.OtherDatacentres) != 1 {
+			return fmt.Sprintf("n7 serves and knows %d other datacentres", len(n.view.OtherDatacentres))
 		}
 		return ""
 	}

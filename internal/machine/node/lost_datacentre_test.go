@@ -47,7 +47,7 @@ func removedStranger(t *testing.T) string {
 	return ""
 }
 
-// A node returns with the layout from before the division. The others are in two sites by now, and must not answer its reads.
+// A node returns with the layout from before the division. The others are in two datacentres by now, and must not answer its reads.
 func TestReadGapDivision(t *testing.T) {
 	if bad := readGapDivision(t); bad != "" {
 		t.Error(bad)
@@ -64,8 +64,8 @@ func readGapDivision(t *testing.T) string {
 	}
 	b := newTestShard(controlOptions("a:1"), undivided)
 	v := stableView("n1", undivided)
-	v.Site = "us"
-	v.Sites = []core.Site{core.NewSite("", core.LayoutState{Live: []*ring.Layout{home}, Phase: core.PhaseDone})}
+	v.HomeID = "us"
+	v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("", core.LayoutState{Live: []*ring.Layout{home}, Phase: core.PhaseDone})}
 	b.SetView(b.now, v, &b.out)
 	b.commit()
 	for _, l := range []*ring.Layout{undivided, home} {
@@ -74,7 +74,7 @@ func readGapDivision(t *testing.T) string {
 		var out core.Out
 		b.Deliver(b.now, e, &out)
 		if _, refused := out.Sends[0].Msg.(*core.Refused); refused != (l == undivided) {
-			return fmt.Sprintf("a read by layout %v, while the sender's site uses %v, is answered with %T", l.Name(), home.Name(), out.Sends[0].Msg)
+			return fmt.Sprintf("a read by layout %v, while the sender's datacentre uses %v, is answered with %T", l.Name(), home.Name(), out.Sends[0].Msg)
 		}
 	}
 	return ""

@@ -1,2 +1,0 @@
-// Package twosites starts two datacentres in one program, with a link between them that can be cut.
-package twosites
