@@ -180,7 +180,7 @@ released: ## record a release, which all later ones are compared with: make rele
 .PHONY: changes
 changes: ## let nodes come, go and fail with 200,000 keys under load, in 20 minutes
 	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long,changes ./test/cluster \
-		-run '^(TestNodesComeAndGo|TestRollingRestart|TestKillsDuringLeave|TestForgetWithoutLostNode)$$' \
+		-run '^(TestNodesComeAndGo|TestRollingRestart|TestKillsDuringLeave|TestRemovalWithoutLostNode)$$' \
 		-changes.keys 200000 -changes.rate 300 -changes.copy 8388608 -changes.ttl 7m
 
 .PHONY: expiry
@@ -212,16 +212,16 @@ sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with gua
 .PHONY: sim-bugs
 sim-bugs: sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -vet=off -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -vet=off -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/removal ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 # The tests in the packages of the machines that play a scenario, with its rule and without it.
-SCENARIOS := Scenario|NeedTheir|ReapOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell
+SCENARIOS := Scenario|NeedTheir|RemovalOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell
 
 .PHONY: sim-rows
 sim-rows: ## run the scenarios and some simulated hours with rows as keys
 	@echo "== rows as keys"
 	@$(GO) test -vet=off ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
-	@DYNAMO_ROWS=1 $(GO) test -vet=off -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator forget handoff node replica) -run '$(SCENARIOS)'
+	@DYNAMO_ROWS=1 $(GO) test -vet=off -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator removal handoff node replica) -run '$(SCENARIOS)'
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

@@ -38,18 +38,18 @@ func TestStatusShowsTheRoom(t *testing.T) {
 }
 
 func TestStatusShowsOverdueKeys(t *testing.T) {
-	st := core.ClusterStatus{Forgetting: core.Forgetting{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForUpgrade}}
+	st := core.ClusterStatus{Removal: core.Removal{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForUpgrade}}
 	if got := statusOf(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "upgrade" {
 		t.Errorf("%+v", got)
 	}
 }
 
-func TestStatusShowsForgetting(t *testing.T) {
-	st := core.ClusterStatus{Forgetting: core.Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}}
+func TestStatusShowsRemoval(t *testing.T) {
+	st := core.ClusterStatus{Removal: core.Removal{Keys: 1, ClockEntries: 2, Waiting: 3}}
 	if got, want := statusOf(st).Forgetting, (Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	st.Forgetting.Blocker, st.Forgetting.BlockedSince = "n2", 90*time.Second
+	st.Removal.Blocker, st.Removal.BlockedSince = "n2", 90*time.Second
 	if got := statusOf(st).Forgetting; got.BlockedBy != "n2" || got.BlockedSince.Unix() != 90 {
 		t.Errorf("got %+v", got)
 	}

@@ -58,7 +58,7 @@ func (c *contexts) of(key name) *store.Context {
 // concurrent request, it gets what either of them covers.
 //
 // The result of a read replaces what was known before. It lacks only writes that the whole cluster has
-// forgotten. If the context kept them, each later read would search all nodes for them.
+// removed. If the context kept them, each later read would search all nodes for them.
 func (c *contexts) replace(key name, old, seen *store.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

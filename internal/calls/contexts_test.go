@@ -50,7 +50,7 @@ func TestSeenNothing(t *testing.T) {
 	c.replace(name{key: "k"}, nil, nothing)
 	seen := covering("k")
 	c.replace(name{key: "k"}, nil, seen)
-	c.replace(name{key: "k"}, seen, nothing) // the cluster has forgotten the deleted key
+	c.replace(name{key: "k"}, seen, nothing) // the cluster has removed the deleted key
 	if len(c.keys) != 0 || c.of(name{key: "k"}) != nil {
 		t.Errorf("%d keys are left", len(c.keys))
 	}

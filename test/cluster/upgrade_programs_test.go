@@ -62,25 +62,25 @@ var (
 		if err := released.Source(context.Background(), released.FirstCommit, source); err != nil {
 			return program{}, err
 		}
-		return forgetful(source, released.Short(released.FirstCommit))
+		return withQuickRemoval(source, released.Short(released.FirstCommit))
 	})
-	forgetfulProgram = sync.OnceValues(func() (program, error) {
+	quickRemovalProgram = sync.OnceValues(func() (program, error) {
 		root, err := filepath.Abs(filepath.Join("..", ".."))
 		if err != nil {
 			return program{}, err
 		}
-		return forgetful(root, "present")
+		return withQuickRemoval(root, "present")
 	})
 )
 
-// forgetTime is the least --tombstone-ttl of programs that forgetful builds.
-const forgetTime = 10 * time.Second
+// removalTime is the least --tombstone-ttl of programs that forgetful builds.
+const removalTime = 10 * time.Second
 
 var longWaits = regexp.MustCompile(`(?m)^const (MinTombstoneTTL|trialPeriod) = .*$`)
 
-// forgetful builds a program that can forget deleted keys after forgetTime. Others need seven
-// minutes, in case a message or a disk is that old. It also agrees on a new format after forgetTime.
-func forgetful(source, release string) (program, error) {
+// withQuickRemoval builds a program that can remove deleted keys after removalTime. Others need seven
+// minutes, in case a message or a disk is that old. It also agrees on a new format after removalTime.
+func withQuickRemoval(source, release string) (program, error) {
 	files := []string{"model/id/limits.go", "machine/membership/upkeep/format.go"}
 	if !released.HasGroups(source) {
 		files = []string{"id/limits.go"}
@@ -97,7 +97,7 @@ func forgetful(source, release string) (program, error) {
 			return program{}, fmt.Errorf("%s does not define the time that this test makes shorter", file)
 		}
 		replace[file] = path + "-" + filepath.Base(file)
-		text = longWaits.ReplaceAll(text, fmt.Appendf(nil, "const $1 = %d * time.Nanosecond", forgetTime))
+		text = longWaits.ReplaceAll(text, fmt.Appendf(nil, "const $1 = %d * time.Nanosecond", removalTime))
 		if err := os.WriteFile(replace[file], text, 0o600); err != nil {
 			return program{}, err
 		}

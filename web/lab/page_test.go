@@ -69,7 +69,7 @@ func (p page) checkMachines() {
 	p.WaitText(copyAt("n2"), "tombstone")
 	p.press("#wait")
 	p.press("#finish")
-	p.WaitText(copyAt("n2"), "stores nothing") // the tombstone is forgotten
+	p.WaitText(copyAt("n2"), "stores nothing") // the tombstone is removed
 
 	p.press("#new")
 	p.press("#play")

@@ -68,7 +68,7 @@ func families(r *Reading) []family {
 		hintFamilies(r),
 		replicationFamilies(r),
 		repairFamilies(r),
-		forgettingFamilies(r),
+		removalFamilies(r),
 		limitFamilies(r),
 		admissionFamilies(r),
 		storageFamilies(r),

@@ -90,8 +90,8 @@ func TestStatus(t *testing.T) {
 		Repairs:           core.RepairReport{Sent: 30, Own: 1, Dropped: 32, Waited: 33, Failed: 34},
 		Alarms:            core.Alarms{LostData: 7, Conflicts: 8},
 		UnownedPartitions: 10, PullsLeft: 11,
-		Forgetting: core.Forgetting{Reaped: 12, Pruned: 13, Waiting: 14, Cancelled: 15, Blocker: "n3"},
-		Clock:      core.ClockWrong, ClockOffset: -12500 * time.Millisecond,
+		Removal: core.Removal{Keys: 12, ClockEntries: 13, Waiting: 14, Cancelled: 15, Blocker: "n3"},
+		Clock:   core.ClockWrong, ClockOffset: -12500 * time.Millisecond,
 	}},
 		`dynamo_clock_offset_seconds -12.5`,
 		`dynamo_clock_state{state="right"} 0`,
@@ -137,9 +137,9 @@ func TestStatus(t *testing.T) {
 func TestOverdue(t *testing.T) {
 	r := &metrics.Reading{Now: time.Unix(100, 0)}
 	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer=""} 0`, `dynamo_forgetting_paused{reason="upgrade"} 0`)
-	r.Status.Forgetting = core.Forgetting{OverdueSince: time.Minute, OverdueFor: "n3", Pause: core.PausedForUpgrade}
+	r.Status.Removal = core.Removal{OverdueSince: time.Minute, OverdueFor: "n3", Pause: core.PausedForUpgrade}
 	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer="n3"} 40`, `dynamo_forgetting_paused{reason="upgrade"} 1`, `dynamo_forgetting_paused{reason="layout"} 0`)
-	r.Status.Forgetting = core.Forgetting{OverdueSince: time.Hour, Pause: core.PausedForLayout} // the clock was set back
+	r.Status.Removal = core.Removal{OverdueSince: time.Hour, Pause: core.PausedForLayout} // the clock was set back
 	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer=""} 0`, `dynamo_forgetting_paused{reason="layout"} 1`)
 }
 

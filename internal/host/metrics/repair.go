@@ -30,18 +30,18 @@ func repairFamilies(r *Reading) []family {
 	}
 }
 
-func forgettingFamilies(r *Reading) []family {
-	f := &r.Status.Forgetting
+func removalFamilies(r *Reading) []family {
+	f := &r.Status.Removal
 	var overdue time.Duration
 	if f.OverdueSince != 0 {
 		overdue = max(0, r.Now.Sub(time.Unix(0, int64(f.OverdueSince))))
 	}
 	return []family{
-		counter("tombstones_reaped_total", r.Status.Forgetting.Reaped, "Tombstones of deleted or expired keys that this node has removed (garbage collection)."),
-		counter("clock_entries_pruned_total", r.Status.Forgetting.Pruned, "Clock entries that this node has removed."),
-		gauge("forgetting_keys_waiting", r.Status.Forgetting.Waiting, "Tombstones in the last 7 minutes before their removal. All nodes that may store them have confirmed them, so they are removed if nothing changes."),
-		counter("forgetting_rounds_cancelled_total", r.Status.Forgetting.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
-		gauge("forgetting_blocked", boolValue(r.Status.Forgetting.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
+		counter("tombstones_reaped_total", r.Status.Removal.Keys, "Tombstones of deleted or expired keys that this node has removed (garbage collection)."),
+		counter("clock_entries_pruned_total", r.Status.Removal.ClockEntries, "Clock entries that this node has removed."),
+		gauge("forgetting_keys_waiting", r.Status.Removal.Waiting, "Tombstones in the last 7 minutes before their removal. All nodes that may store them have confirmed them, so they are removed if nothing changes."),
+		counter("forgetting_rounds_cancelled_total", r.Status.Removal.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
+		gauge("forgetting_blocked", boolValue(r.Status.Removal.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
 		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that delays the removal, or is empty.",
 			[]string{"peer"}, func(emit emitValue) { emit(overdue.Seconds(), string(f.OverdueFor)) }),
 		gauges("forgetting_paused", "1 while a layout change or an unfinished upgrade pauses the removal of deleted and expired keys, otherwise 0.",

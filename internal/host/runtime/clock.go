@@ -67,7 +67,7 @@ func systemClocks() Clocks {
 //
 // A jump of the wall clock may also mean that somebody has set it. That costs
 // the same: requests under way time out once and connections to peers are made
-// anew. It also takes id.MaxMessageAge off the time that forgetting waits, of
+// anew. It also takes id.MaxMessageAge off the time that a removal round waits, of
 // which id.MinTombstoneTTL has five times as much to spare.
 //
 // The boot clock costs a system call. So it is only read after the wall clock and

@@ -598,8 +598,8 @@ func (w *watched) evictions() {
 	}
 }
 
-// forgetting deletes keys, writes a long clock, and cancels a round of forgetting.
-func (w *watched) forgetting() {
+// removal deletes keys, writes a long clock, and cancels a removal round.
+func (w *watched) removal() {
 	ends := time.Now().Add(time.Minute).UnixNano()
 	w.want(core.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: ends, W: 3}, usual))
 	w.grows(3*keys, "dynamo_tombstones_reaped_total{}", func() {
@@ -626,7 +626,7 @@ func (w *watched) deletes() {
 	}
 }
 
-// cancelRound makes a round of forgetting invalid: a member cannot be reached, and then
+// cancelRound makes a removal round invalid: a member cannot be reached, and then
 // restarts.
 func (w *watched) cancelRound() {
 	w.network.Isolate("n5")
@@ -792,7 +792,7 @@ func excuses() map[string]string {
 		"dynamo_certificate_files_unusable":          "dynamo.TestRenewedCertificates",
 		"dynamo_client_certificate_end_time_seconds": "dynamo.TestExpiringClientCertificate",
 		"dynamo_datacentre_leaving":                  "cluster.TestDrainDatacentre",
-		"dynamo_expired_evicted_for_space_total":     "forget.TestNearlyFullNodeEvicts",
+		"dynamo_expired_evicted_for_space_total":     "removal.TestNearlyFullNodeEvicts",
 		"dynamo_forgetting_overdue_seconds":          "metrics.TestOverdue",
 		"dynamo_forgetting_paused":                   "metrics.TestOverdue",
 		"dynamo_users_file_unusable":                 "dynamo.TestUnusableFileOfUsers",
@@ -885,7 +885,7 @@ func TestEveryMetricMoves(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){
 			w.healthy, w.unreachable, w.dead, w.stale, w.refill, w.disks, w.limits, w.alarms, w.invalidGossip, w.stall,
-			w.guarded, w.join, w.forgetting, w.evictions, w.stops,
+			w.guarded, w.join, w.removal, w.evictions, w.stops,
 		} {
 			scenario()
 		}

@@ -32,7 +32,7 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"uncompared-clock", bug.TrustUncomparedClock, playFile},
 		{"reduced-too-early", bug.ReduceAtOnce, playFile},
 		{"reduced-unmarked", bug.NoMarkers, playFile},
-		{"forgotten-seen", bug.SeekForgotten, playFile},
+		{"removed-seen", bug.SeekForgotten, playFile},
 		{"delivered-meanwhile", bug.HintsLast, playFile},
 		{"passed-on-meanwhile", bug.SearchOnce, playFile},
 		{"change-unseen", bug.ChangeUnseen, playFile},

@@ -20,7 +20,7 @@ const (
 	searchPause    = 100 * time.Millisecond
 	maxSearchPause = time.Second
 
-	// searchSteps is the number of questions to every member before what a read lacks counts as forgotten:
+	// searchSteps is the number of questions to every member before what a read lacks counts as removed:
 	// for hints, for replicas, and for both once more. Data moves from hints and from nodes that no longer own it
 	// to owners, and from the hints of a node that leaves to those of another one. Each question alone
 	// could miss it on its way.
@@ -32,7 +32,7 @@ const (
 )
 
 // searching looks for what a client has seen and the answers to its read lack. It asks every member, since
-// any of them may have it in a hint, or in a replica that it no longer owns. What no member has was forgotten: a
+// any of them may have it in a hint, or in a replica that it no longer owns. What no member has was removed: a
 // tombstone, or a clock entry. If a member does not answer, the read begins again after a pause.
 type searching struct {
 	defaults
@@ -128,7 +128,7 @@ func (s *searching) settle(now core.Now, out *core.Out) outcome {
 	return then(wait)
 }
 
-// afterQuestion asks the next question. After the last one, what is still missing was forgotten if every member has answered.
+// afterQuestion asks the next question. After the last one, what is still missing was removed if every member has answered.
 func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	r := s.r
 	s.complete = s.complete && r.own.State == quorum.Done && r.calls.first(func(p *peer) bool { return p.State != quorum.Done }) == nil
@@ -146,7 +146,7 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	return s.pause(now, out)
 }
 
-// lastQuestion returns the question after which what is still missing was forgotten.
+// lastQuestion returns the question after which what is still missing was removed.
 func lastQuestion() int {
 	switch {
 	case bug.On(bug.HintsLast):

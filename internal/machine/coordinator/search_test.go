@@ -187,7 +187,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	if b.searches != maxSearches || len(b.sent) != 2*maxSearches {
 		t.Errorf("%d searches with %d questions; want %d", b.searches, len(b.sent), maxSearches)
 	}
-	for range 10 { // nobody has it, so it was forgotten
+	for range 10 { // nobody has it, so it was removed
 		nothingStored().serve(b)
 		b.pass(100 * ms)
 	}

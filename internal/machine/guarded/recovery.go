@@ -42,7 +42,7 @@ func (m *Machine) endReceipt(now core.Now, key core.GuardedKey, r receipt, out *
 		case a.Code != core.CodeOK && !bug.On(bug.ReceiptUndecided):
 			done(now, a, out)
 		case len(r.held) == 0:
-			m.request(now, key, &core.GuardedStep{Kind: core.ForgetStep, ID: r.id}, out, done)
+			m.request(now, key, &core.GuardedStep{Kind: core.DropReceiptStep, ID: r.id}, out, done)
 		default:
 			held := core.NewGuardedKey(key.Database(), r.held[0])
 			r.held = r.held[1:]

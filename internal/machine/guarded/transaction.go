@@ -106,7 +106,7 @@ func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
 	case step.Kind == core.DecideStep && !slices.ContainsFunc(s.receipts, isReceipt):
 		s.abort(step.Stamp, next)
 		return core.CodeConditionFailed
-	case step.Kind == core.ForgetStep:
+	case step.Kind == core.DropReceiptStep:
 		s.receipts = slices.DeleteFunc(s.receipts, isReceipt)
 	case s.hold == nil || s.hold.id != step.ID:
 	case step.Kind == core.InstallStep:

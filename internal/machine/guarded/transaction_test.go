@@ -40,7 +40,7 @@ func TestRequestsWaitForAHold(t *testing.T) {
 
 // The node of a transaction stops before each of its steps. Then only the sweeper works, or only a list, or the owners change.
 func TestAbandonedTransaction(t *testing.T) {
-	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1", core.ForgetStep: "1"} {
+	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1", core.DropReceiptStep: "1"} {
 		abandon := func() *cluster {
 			c := newCluster(t, "abc")
 			c.begin(incrementBoth).before(kind)

@@ -104,7 +104,7 @@ func (m *Machine) Status() core.ClusterStatus {
 		s.Trees = s.Trees.Plus(r.Trees)
 		s.Hints = s.Hints.Plus(r.Hints)
 		s.Repairs = s.Repairs.Plus(r.Repairs)
-		s.Forgetting = s.Forgetting.Plus(r.Forgetting)
+		s.Removal = s.Removal.Plus(r.Removal)
 	}
 	s.WaitsFor = m.waitReason()
 	if s.WaitsFor == "" && m.drain.durable != 0 {

@@ -27,7 +27,7 @@ func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wal
 	err := eachUncovered(store, d, func(key []byte, r *replica.KeptRecord) error {
 		p := l.At(core.DataPosition(key))
 		// Damage can uncover a tombstone that was removed. Only filled owners prove that (scenario last-tombstone-kept).
-		if copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p); copied && r.IsForgotten(expiredBy) {
+		if copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p); copied && r.IsRemoved(expiredBy) {
 			return nil
 		}
 		missing(core.KeyAt(key))

@@ -13,7 +13,7 @@ import (
 // that reads by the new layout miss. One that serves removed disks restores deleted values, too.
 func TestScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
-		{Name: "reap-old-message", Bug: bug.OldMessages, Run: reapOldMessage},
+		{Name: "removal-old-message", Bug: bug.OldMessages, Run: removalOldMessage},
 		{Name: "read-gap-stamp", Bug: bug.IgnoreStamp, Run: readGapStamp},
 		{Name: "collections-lost-page", Bug: bug.CollectionsWithoutIndex, Run: collectionsLostPage},
 		{Name: "removed-stranger", Bug: bug.ServeStrangers, Run: removedStranger},

@@ -19,11 +19,11 @@ const scanKeysBytes = 1 << 20
 // with a hint record for each key whose whole content the node has written since its process started. When the node has
 // started again with an empty store, it delivers these hints to the owners of the keys.
 //
-// All other keys stay behind. Their older versions may have been deleted and forgotten since. Nor can the new versions go
-// alone, because the key's clock does not say which version has replaced what: the owners would drop a value and never get
-// the version that has replaced it (scenario carry-own-versions).
+// All other keys stay behind. Their older versions may have been deleted since, and the tombstones removed. Nor can the new versions
+// go alone, because the key's clock does not say which version has replaced what: the owners would drop a value and never get the
+// version that has replaced it (scenario carry-own-versions).
 //
-// After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted and forgotten.
+// After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted, and the tombstones removed.
 func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]core.Write) error) error {
 	if bug.On(bug.DropNewWrites) {
 		return nil

@@ -114,7 +114,7 @@ func endedHint(t *testing.T) string {
 }
 
 // TestDueIndex compares the due index with the records after random changes, restarts and lost entries. It
-// checks that each value is dropped in time, and that DueEntries finds each key that can be forgotten.
+// checks that each value is dropped in time, and that DueEntries finds each key that can be removed.
 func TestDueIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := &harness{store: coretest.NewStore()}

@@ -125,7 +125,7 @@ func (o *owner) differs(at int64, want string) string {
 	}
 	slices.Sort(got)
 	if exists := len(got) > 0; expiry.Exists(set.Shape(), at) != exists || expiry.IsGone(set, at) == exists {
-		return fmt.Sprintf("at %d the key is %q, but lists of keys or forgetting see it otherwise", at, got)
+		return fmt.Sprintf("at %d the key is %q, but lists of keys or removal see it otherwise", at, got)
 	}
 	if expires := types.ExpiryOf(set, at); expires != 0 {
 		got = append(got, fmt.Sprint("until ", expires))
@@ -394,7 +394,7 @@ func TestExpiryIsSentWithTheWholeKey(t *testing.T) {
 	}
 }
 
-// A key that is always in use is never forgotten, and must not grow with each of its lives.
+// A key that is always in use is never removed, and must not grow with each of its lives.
 func TestExpiriesOfPastLivesAreLimited(t *testing.T) {
 	for name, begin := range map[string]func(*owner){
 		"counter": (*owner).incr,

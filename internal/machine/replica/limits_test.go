@@ -194,21 +194,21 @@ func TestRemnantsAreBounded(t *testing.T) {
 	}
 }
 
-// What earlier starts have counted goes when forgetting has removed their clock entries.
+// What earlier starts have counted goes when a round has removed their clock entries.
 func TestRemnantsOfEarlierStarts(t *testing.T) {
 	long.Only(t)
 	const batch = 600
 	h := newHarness(t)
-	for start := range 3 * id.PruneClockEntries {
+	for start := range 3 * id.ShortenClockEntries {
 		h.update(types.Map, fieldChanges(types.Add, start*batch, (start+1)*batch)...)
 		h.update(types.Map, fieldChanges(types.Remove, start*batch, (start+1)*batch)...)
 		h.commit()
 		set := h.read()
-		if n := len(set.Versions); n > (id.PruneClockEntries+2)*batch {
+		if n := len(set.Versions); n > (id.ShortenClockEntries+2)*batch {
 			t.Fatalf("start %d: %d versions remain", start, n)
 		}
-		if set.Clock.Len() > id.PruneClockEntries {
-			h.Prune(newKey("k"), set, &h.out)
+		if set.Clock.Len() > id.ShortenClockEntries {
+			h.RemoveClockEntries(newKey("k"), set, &h.out)
 			h.commit()
 		}
 		h.restart(uint64(start + 2))

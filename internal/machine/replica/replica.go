@@ -40,7 +40,7 @@ type Config struct {
 	Watch Watcher
 }
 
-// Watcher observes changes of replicas and hints. Package forget implements it.
+// Watcher observes changes of replicas and hints. Package removal implements it.
 type Watcher interface {
 	// Changed is called for each change of a replica or hint, with the key's position
 	// and the new sibling set. The set is empty if the record was removed. It is not called when
@@ -285,28 +285,28 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 	}
 }
 
-// Prune removes the clock entries of actors that have no version in the set. It does so
+// RemoveClockEntries removes the clock entries of actors that have no version in the set. It does so
 // only if the key's set is durable and equal to the given one. It returns the number of
 // removed actors. The caller must know from a round of docs/design.md,
 // "Removing tombstones", that no node has a version that these entries cover. If the node's own
-// entry is removed, the record loses its actor too (scenario pruned-own-entry).
-func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
+// entry is removed, the record loses its actor too (scenario removed-own-entry).
+func (r *Replica) RemoveClockEntries(key core.Key, set version.Siblings, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, batch, _ := r.load(dataKey, out)
 	unused := rec.set.Unused()
 	if !found || batch != 0 || unused == 0 || !rec.set.Equal(set) {
 		return 0
 	}
-	r.putPruned(dataKey, rec, rec.set.WithoutUnused(), out)
+	r.putShortened(dataKey, rec, rec.set.WithoutUnused(), out)
 	return unused
 }
 
-// putPruned stores a record with a shorter clock. If the record's own clock entry was
+// putShortened stores a record with a shorter clock. If the record's own clock entry was
 // removed, its actor is removed too, because its counter would start again.
-func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings, out *core.Out) {
-	invariant.Require(len(pruned.Versions) == len(rec.set.Versions) && coversVersions(pruned), "a pruned clock still covers all versions of the key")
+func (r *Replica) putShortened(dataKey []byte, rec record, shortened version.Siblings, out *core.Out) {
+	invariant.Require(len(shortened.Versions) == len(rec.set.Versions) && coversVersions(shortened), "a shortened clock still covers all versions of the key")
 	before := rec
-	rec.set = pruned
+	rec.set = shortened
 	if own := (version.Actor{Node: r.config.Self, Epoch: rec.epoch}); rec.set.Clock.Max(own) == 0 && !bug.On(bug.PruneKeepsActor) {
 		rec.epoch = version.Epoch{}
 	}
@@ -320,10 +320,10 @@ func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings,
 func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, _, _ := r.load(dataKey, out)
-	pruned := rec.set.Without(entries)
-	actors := rec.set.Unused() - pruned.Unused()
+	shortened := rec.set.Without(entries)
+	actors := rec.set.Unused() - shortened.Unused()
 	if found && actors > 0 {
-		r.putPruned(dataKey, rec, pruned, out)
+		r.putShortened(dataKey, rec, shortened, out)
 	}
 	return actors
 }

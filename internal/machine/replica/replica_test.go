@@ -114,14 +114,14 @@ func TestReasonsForNewEpoch(t *testing.T) {
 			h.Apply(newKey("k"), foreign(a, 1, "1"), &h.out)
 			h.commit()
 		}},
-		{"own entry pruned", func(h *harness, a version.Actor, ctx version.Clock) {
+		{"own entry removed", func(h *harness, a version.Actor, ctx version.Clock) {
 			// A version of another node replaces this node's, whose clock entry is then
-			// pruned.
+			// removed.
 			set, _ := version.Siblings{Clock: ctx}.Put(ctx, other, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
 			h.Apply(newKey("k"), set, &h.out)
 			h.commit()
-			if n := h.Prune(newKey("k"), set, &h.out); n != 1 || h.read().Clock.Max(a) != 0 {
-				t.Fatalf("Prune removed %d entries and left %v", n, h.read().Clock)
+			if n := h.RemoveClockEntries(newKey("k"), set, &h.out); n != 1 || h.read().Clock.Max(a) != 0 {
+				t.Fatalf("RemoveClockEntries removed %d entries and left %v", n, h.read().Clock)
 			}
 			h.commit()
 		}},
@@ -182,12 +182,12 @@ func TestForgedEpochsAreSkipped(t *testing.T) {
 	}
 }
 
-func TestPruneKeepsEntriesOfVersions(t *testing.T) {
+func TestRemovalKeepsEntriesOfVersions(t *testing.T) {
 	h := newHarness(t)
 	set := h.put("k", "1", version.Clock{}).Set
 	h.commit()
-	if n := h.Prune(newKey("k"), set, &h.out); n != 0 || !h.read().Equal(set) {
-		t.Error("pruned the entry of an existing version")
+	if n := h.RemoveClockEntries(newKey("k"), set, &h.out); n != 0 || !h.read().Equal(set) {
+		t.Error("removed the entry of an existing version")
 	}
 }
 
@@ -461,7 +461,7 @@ func TestWatcherSeesChanges(t *testing.T) {
 	h.Apply(newKey("k"), other, &h.out)
 	expect("an apply", true)
 	h.commit()
-	h.Prune(newKey("k"), other, &h.out)
+	h.RemoveClockEntries(newKey("k"), other, &h.out)
 	expect("pruning", true)
 	h.commit()
 	if !h.Remove(newKey("k"), h.read(), &h.out) {

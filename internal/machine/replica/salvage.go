@@ -47,8 +47,8 @@ func (k *KeptRecord) IsCovered() bool {
 	return !slices.ContainsFunc(k.kept.set.Versions, func(v version.Version) bool { return !k.known.Covers(v.Dot) })
 }
 
-// IsForgotten reports whether the key was deleted or has expired at a time, and the store has nothing that this would hide.
-func (k *KeptRecord) IsForgotten(at int64) bool {
+// IsRemoved reports whether the key was deleted or has expired at a time, and the store has nothing that this would hide.
+func (k *KeptRecord) IsRemoved(at int64) bool {
 	return k.known.IsEmpty() && expiry.IsGone(k.kept.set, at)
 }
 

@@ -19,7 +19,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "expired-hint", Bug: bug.HintsExpire, Run: expiredHint},
 		{Name: "stale-hint-ack", Bug: bug.StaleHintAck, Run: staleHintAck},
 		{Name: "restored-disk-mints", Bug: bug.ContinueEpoch, Run: restoredDiskMints},
-		{Name: "pruned-own-entry", Bug: bug.PruneKeepsActor, Run: prunedOwnEntry},
+		{Name: "removed-own-entry", Bug: bug.PruneKeepsActor, Run: removedOwnEntry},
 		{Name: "noop-acknowledged", Bug: bug.NoopAtOnce, Run: noopAcknowledged},
 		{Name: "context-not-joined", Bug: bug.ContextNotJoined, Run: contextNotJoined},
 		{Name: "overwrite-context", Bug: bug.OverwriteOwnDot, Run: overwriteContext},
@@ -113,9 +113,9 @@ func restoredDiskMints(t *testing.T) string {
 	return sameDots(after.Set, again.Set)
 }
 
-// A version of another node replaces A's version. A prunes its own clock entry, and
+// A version of another node replaces A's version. A removes its own clock entry, and
 // mints again.
-func prunedOwnEntry(t *testing.T) string {
+func removedOwnEntry(t *testing.T) string {
 	h := newHarness(t)
 	first := h.put("k", "1", version.Clock{})
 	h.commit()
@@ -123,8 +123,8 @@ func prunedOwnEntry(t *testing.T) string {
 	newer, _ := first.Set.Put(first.Context, b, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
 	h.Apply(newKey("k"), newer, &h.out)
 	h.commit()
-	if h.Prune(newKey("k"), newer, &h.out) != 1 {
-		t.Fatal("the clock entry is not pruned")
+	if h.RemoveClockEntries(newKey("k"), newer, &h.out) != 1 {
+		t.Fatal("the clock entry is not removed")
 	}
 	h.commit()
 	again := h.put("k", "2", version.Clock{})

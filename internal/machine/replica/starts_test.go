@@ -35,7 +35,7 @@ func absorbedInOrder(t *testing.T) string  { return lateStateOfShare(t, true) }
 func absorbedTogether(t *testing.T) string { return lateStateOfShare(t, false) }
 
 // A counts 100. In its second start it puts a field, and counts 10, and then 5 that only B gets. In its third start it
-// counts 1 before and after its first actor is forgotten. ordered is the format of the first two starts.
+// counts 1 before and after its first actor is removed. ordered is the format of the first two starts.
 func lateStateOfShare(t *testing.T, ordered bool) string {
 	a, b := newHarness(t), newNamedHarness(t, "b")
 	first := a.countField(100, ordered).Clock
@@ -47,10 +47,10 @@ func lateStateOfShare(t *testing.T, ordered bool) string {
 	a.store = disk
 	a.restart(3)
 	b.apply(a.countField(1, true))
-	for _, h := range []*harness{a, b} { // the owners forget one after the other
+	for _, h := range []*harness{a, b} { // the owners remove one after the other
 		h.commit()
 		if h.Drop(newKey("k"), first, &h.out) != 1 {
-			t.Fatal("the first actor is not forgotten")
+			t.Fatal("the first actor is not removed")
 		}
 		if h == a {
 			b.apply(a.countField(1, true))
@@ -62,7 +62,7 @@ func lateStateOfShare(t *testing.T, ordered bool) string {
 	return ""
 }
 
-// A counts 100, and 10 in its second start. It forgets its first actor, counts 5 that B gets, and loses both in a crash.
+// A counts 100, and 10 in its second start. It removes its first actor, counts 5 that B gets, and loses both in a crash.
 // Then it counts 1 before it hears from B, and 1 afterwards.
 func absorbedBeforeCrash(t *testing.T) string {
 	a := newHarness(t)
@@ -71,7 +71,7 @@ func absorbedBeforeCrash(t *testing.T) string {
 	a.countField(10, true)
 	disk := a.store.Clone()
 	if a.Drop(newKey("k"), first, &a.out) != 1 {
-		t.Fatal("the first actor is not forgotten")
+		t.Fatal("the first actor is not removed")
 	}
 	atB := a.countField(5, true)
 	a.store = disk

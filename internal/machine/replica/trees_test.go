@@ -228,7 +228,7 @@ func (h *treeHarness) randomStep(t *rapid.T, keys []string) {
 	case 6:
 		h.Remove(newKey(key), set, &h.out)
 	case 7:
-		h.Prune(newKey(key), set, &h.out)
+		h.RemoveClockEntries(newKey(key), set, &h.out)
 	case 8:
 		h.commit(rapid.Bool().Draw(t, "durable"))
 	default:

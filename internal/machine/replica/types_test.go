@@ -124,8 +124,8 @@ func addTo(field string, n int64) types.Change {
 	return types.Change{Action: types.Add, Field: []byte(field), Number: n}
 }
 
-// A counts 100, and its disk is copied. The counter is deleted and forgotten. A starts from the copy, adds 1, and sets its data
-// aside. Its new share carries the 100, which must not come back.
+// A counts 100, and its disk is copied. The counter is deleted and its tombstone removed. A starts from the copy, adds 1, and sets its
+// data aside. Its new share carries the 100, which must not come back.
 func carryOldAmounts(t *testing.T) string {
 	a := newHarness(t)
 	add := func(n int64) version.Siblings {

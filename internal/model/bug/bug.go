@@ -54,7 +54,7 @@ const (
 	// AnswerBeforeRepair: a blocking read returns when R owners have answered, even if they do
 	// not have what it returns.
 	AnswerBeforeRepair Bug = "answer-before-repair"
-	// ReapEarly: a key is forgotten as soon as the holders have confirmed it.
+	// ReapEarly: a key is removed as soon as the holders have confirmed it.
 	ReapEarly Bug = "reap-early"
 	// ReapWithoutOthers: the rounds ask only the owners.
 	ReapWithoutOthers Bug = "reap-without-others"
@@ -355,7 +355,7 @@ const (
 	SkipUnforeseen Bug = "skip-unforeseen"
 	// ContinueShare: after a restart a node goes on counting from what its disk has.
 	ContinueShare Bug = "continue-share"
-	// AbsorbEach: a share absorbs each amount whose actor is forgotten, although a later share may still carry it.
+	// AbsorbEach: a share absorbs each amount whose clock entry is removed, although a later share may still carry it.
 	AbsorbEach Bug = "absorb-each"
 	// AbsorbUnordered: a share absorbs amounts of unknown order one by one.
 	AbsorbUnordered Bug = "absorb-unordered"
@@ -387,7 +387,7 @@ const (
 	RemoveKeptEarly Bug = "remove-kept-early"
 	// ForgetKeptTombstone: a node that is not filled removes a kept tombstone that it could not copy again.
 	ForgetKeptTombstone Bug = "forget-kept-tombstone"
-	// SearchBesideKept: a read takes what its client has seen for forgotten, although a member may keep it.
+	// SearchBesideKept: a read takes what its client has seen for removed, although a member may keep it.
 	SearchBesideKept Bug = "search-beside-kept"
 	// FillBesideKept: a partition becomes filled from too few filled owners although an owner keeps further records of it.
 	FillBesideKept Bug = "fill-beside-kept"
@@ -525,7 +525,7 @@ const (
 	CarryWithoutIndex Bug = "carry-without-index"
 	// DiscardKeepsIndex: a node goes on with an index of rows of which it has discarded a part.
 	DiscardKeepsIndex Bug = "discard-keeps-index"
-	// WatchBelowFloor: a watcher continues although it has missed a delete that is forgotten.
+	// WatchBelowFloor: a watcher continues although it has missed a delete whose tombstone is removed.
 	WatchBelowFloor Bug = "watch-below-floor"
 	// WatchAnyRun: a watcher continues at a number that its source has lost and used again.
 	WatchAnyRun Bug = "watch-any-run"

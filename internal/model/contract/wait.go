@@ -20,7 +20,7 @@ func CheckWait(d time.Duration) error {
 }
 
 // AddToTag returns the tag of some values with a further one, whose times are in Unix nanoseconds. The tag of no values is 0.
-// Contexts cannot tell whether a key has changed: each one covers a key whose delete is forgotten.
+// Contexts cannot tell whether a key has changed: each one covers a key whose tombstone is removed.
 func AddToTag(tag uint64, data []byte, timestamp, expires int64) uint64 {
 	b := make([]byte, 0, 4*8)
 	for _, n := range [...]uint64{tag, xxhash.Sum64(data), uint64(timestamp), uint64(expires)} {

@@ -233,10 +233,10 @@ type ShardReport struct {
 	Hints             HintReport
 	Repairs           RepairReport
 
-	Forgetting Forgetting
-	Guarded    GuardedReport
-	Forwards   ForwardReport
-	Links      []Link // only of the first shard; immutable
+	Removal  Removal
+	Guarded  GuardedReport
+	Forwards ForwardReport
+	Links    []Link // only of the first shard; immutable
 	// NeedsFormat is the newest format that a request waits for, until all members must read it; 0: none waits.
 	NeedsFormat Format
 }

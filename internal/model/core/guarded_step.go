@@ -29,13 +29,13 @@ type StepKind uint8
 // The kinds of steps. ReadStep is an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed, their result has
 // only the stamp.
 const (
-	ReadStep    StepKind = iota // reads the key with its stamp
-	HoldStep                    // keeps all other requests from the key
-	CommitStep                  // writes the last key, with a receipt for the held ones
-	DecideStep                  // succeeds if the last key has the receipt; otherwise the commit can no longer succeed
-	InstallStep                 // ends the hold of a committed attempt, and writes its value
-	ReleaseStep                 // ends the hold of an attempt that will never commit
-	ForgetStep                  // drops the receipt
+	ReadStep        StepKind = iota // reads the key with its stamp
+	HoldStep                        // keeps all other requests from the key
+	CommitStep                      // writes the last key, with a receipt for the held ones
+	DecideStep                      // succeeds if the last key has the receipt; otherwise the commit can no longer succeed
+	InstallStep                     // ends the hold of a committed attempt, and writes its value
+	ReleaseStep                     // ends the hold of an attempt that will never commit
+	DropReceiptStep                 // drops the receipt
 )
 
 // Is reports whether s, which may be nil, has a kind.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrFormerHolder accompanies ErrOldDisk if removal rounds may have left the node out while it has served the old disk.
-// What it has written meanwhile may be deleted and forgotten elsewhere, so it must keep nothing.
+// What it has written meanwhile may be deleted elsewhere, and its tombstone removed, so it must keep nothing.
 var ErrFormerHolder = errors.New("the writes since its start are set aside too, because the layout has changed and the cluster has had a limit of fallbacks")
 
 // IsHolder reports whether a member may store keys of a partition: it is an owner or a permitted fallback in a live layout

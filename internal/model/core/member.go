@@ -423,8 +423,8 @@ type ClusterStatus struct {
 	Trees    TreeReport
 	Hints    HintReport   // of all shards
 	Repairs  RepairReport // of all shards
-	// Forgetting is the sum of all shards.
-	Forgetting Forgetting
+	// Removal is the sum of all shards.
+	Removal    Removal
 	Background Background
 	Space      SpaceStatus
 	// FixedMembers means that only operators add members to the layout.

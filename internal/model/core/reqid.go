@@ -16,7 +16,7 @@ const (
 	MachineHandoff
 	MachineMembership
 	MachineAntiEntropy
-	MachineForget
+	MachineRemoval
 	// MachineOutside is not a machine: the shell itself waits for the result of a request to
 	// this node. Messages to peers never have it.
 	MachineOutside

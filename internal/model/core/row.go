@@ -20,7 +20,7 @@ import (
 //	sort key  at least one byte
 //
 // Its position has the highest bits from the hash of the name, so the rows of a collection share a partition. The other bits
-// are those of the hash of its bytes, because forgetting, hash trees and contexts need a position for each key. The lowest
+// are those of the hash of its bytes, because removal rounds, hash trees and contexts need a position for each key. The lowest
 // one is flipped. So no ordinary key has the store key of a row, whatever its bytes are. All this is part of the format on disk.
 const rowHeadBytes = 1 + 2
 

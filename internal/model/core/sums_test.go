@@ -81,9 +81,9 @@ func TestReportsAddUp(t *testing.T) {
 	checkPlus(t, core.CircuitChanges.Plus)
 	checkPlus(t, core.RepairReport.Plus)
 	checkPlus(t, core.HintReport.Plus)
-	checkPlus(t, func(a, b core.Forgetting) core.Forgetting {
+	checkPlus(t, func(a, b core.Removal) core.Removal {
 		sum := a.Plus(b)
-		factor := max(1, sum.Reaped/b.Reaped) // for the fields that are no counts
+		factor := max(1, sum.Keys/b.Keys) // for the fields that are no counts
 		sum.BlockedSince *= time.Duration(factor)
 		sum.OverdueSince *= time.Duration(factor)
 		sum.Pause *= core.RemovalPause(factor)
@@ -105,22 +105,22 @@ func TestPendingHintsAddUpByTarget(t *testing.T) {
 	}
 }
 
-// TestForgettingKeepsTheOlderBlocker checks which blocker the sum of two reports has.
-func TestForgettingKeepsTheOlderBlocker(t *testing.T) {
+// TestRemovalKeepsTheOlderBlocker checks which blocker the sum of two reports has.
+func TestRemovalKeepsTheOlderBlocker(t *testing.T) {
 	for _, c := range []struct {
 		a, b, want id.Node
 		since      time.Duration
 	}{
 		{"", "", "", 0}, {"x", "", "x", 1}, {"", "y", "y", 2}, {"x", "y", "x", 1},
 	} {
-		a, b := core.Forgetting{Blocker: c.a}, core.Forgetting{Blocker: c.b}
+		a, b := core.Removal{Blocker: c.a}, core.Removal{Blocker: c.b}
 		if c.a != "" {
 			a.BlockedSince = 1
 		}
 		if c.b != "" {
 			b.BlockedSince = 2
 		}
-		for _, got := range []core.Forgetting{a.Plus(b), b.Plus(a)} {
+		for _, got := range []core.Removal{a.Plus(b), b.Plus(a)} {
 			if got.Blocker != c.want || got.BlockedSince != c.since {
 				t.Errorf("%+v plus %+v is %+v", a, b, got)
 			}

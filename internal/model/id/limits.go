@@ -31,15 +31,15 @@ const (
 	MaxSetBytes = 32 << 20
 
 	// These limits are numbers of clock entries, because a clock is compared and sent with each
-	// request for its key. From PruneClockEntries on, the clock is pruned. From LongClockEntries
+	// request for its key. From ShortenClockEntries on, unused entries are removed. From LongClockEntries
 	// on, an owner that would add an entry forwards the write to an owner that already has one.
 	// At MaxClockEntries a write that would add an entry is refused, unless it is a delete or
 	// replaces all versions. These two are always possible, so that a client can repair any key.
 	// For a change of a counter, set or map, only the entries without a version count, and a
 	// removal is always possible too.
-	PruneClockEntries = 10
-	LongClockEntries  = 100
-	MaxClockEntries   = 1000
+	ShortenClockEntries = 10
+	LongClockEntries    = 100
+	MaxClockEntries     = 1000
 
 	// MaxContextBytes is the maximum size of a context token. It is four times the size of a
 	// clock with MaxClockEntries entries and the longest node IDs, because writes that replace
@@ -59,12 +59,12 @@ const (
 )
 
 // MaxMessageAge is the age above which a message of a peer is dropped. It limits how late a copy
-// of old state can arrive, and so makes forgetting safe. See "Message age" in docs/design.md.
+// of old state can arrive, and so makes the removal of tombstones safe. See "Message age" in docs/design.md.
 const MaxMessageAge = 60 * time.Second
 
 // MaxDiskAge is the maximum age of a disk stamp with which a starting node serves at once. If
 // the stamp is older, other members must confirm the disk first: it could bring back deleted
-// keys that the cluster has forgotten. The time is long enough for a restart, an update and a
+// keys that the cluster has removed. The time is long enough for a restart, an update and a
 // reboot. See "Old disks" in docs/design.md.
 const MaxDiskAge = 5 * time.Minute
 

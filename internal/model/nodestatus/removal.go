@@ -39,9 +39,9 @@ func (o Overdue) IsOlder(other Overdue) bool {
 	return !o.Since.IsZero() && (other.Since.IsZero() || o.Since.Before(other.Since))
 }
 
-func forgettingOf(st *core.ClusterStatus, at *time.Location) Forgetting {
-	f := &st.Forgetting
-	out := Forgetting{Reaped: f.Reaped, Pruned: f.Pruned, Waiting: f.Waiting, Cancelled: f.Cancelled}
+func removalOf(st *core.ClusterStatus, at *time.Location) Forgetting {
+	f := &st.Removal
+	out := Forgetting{Reaped: f.Keys, Pruned: f.ClockEntries, Waiting: f.Waiting, Cancelled: f.Cancelled}
 	if f.Blocker != "" {
 		out.BlockedBy = Blocker{ID: string(f.Blocker), Since: time.Unix(0, int64(f.BlockedSince)).In(at)}
 	}

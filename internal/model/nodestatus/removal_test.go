@@ -13,21 +13,21 @@ import (
 func TestOneNoteAboutRemoval(t *testing.T) {
 	const now = 100 * time.Hour
 	for _, c := range []struct {
-		state  core.Forgetting
+		state  core.Removal
 		want   string
 		urgent bool
 	}{
-		{core.Forgetting{}, "", false},
-		{core.Forgetting{Pause: core.PausedForLayout}, "", false},
-		{core.Forgetting{Blocker: "n2"}, "n2 has not confirmed", false},
-		{core.Forgetting{Blocker: "n2", Pause: core.PausedForUpgrade}, "finish the upgrade", false},
-		{core.Forgetting{OverdueSince: now - time.Hour, OverdueFor: "n2", Blocker: "n2"}, "by 1h0m on n1: it waits for n2, which is dead", true},
-		{core.Forgetting{OverdueSince: now - 610*time.Second, OverdueFor: "n3"}, "by 10m on n1: it waits for n3, which must answer", false},
-		{core.Forgetting{OverdueSince: now + time.Hour}, "by 1m on n1: no member blocks it", false},
-		{core.Forgetting{OverdueSince: time.Hour, OverdueFor: "n3", Pause: core.PausedForUpgrade}, "by 99h0m on n1: it is paused until all", true},
-		{core.Forgetting{OverdueSince: time.Hour, Pause: core.PausedForLayout}, "'dynamo layout'", true},
+		{core.Removal{}, "", false},
+		{core.Removal{Pause: core.PausedForLayout}, "", false},
+		{core.Removal{Blocker: "n2"}, "n2 has not confirmed", false},
+		{core.Removal{Blocker: "n2", Pause: core.PausedForUpgrade}, "finish the upgrade", false},
+		{core.Removal{OverdueSince: now - time.Hour, OverdueFor: "n2", Blocker: "n2"}, "by 1h0m on n1: it waits for n2, which is dead", true},
+		{core.Removal{OverdueSince: now - 610*time.Second, OverdueFor: "n3"}, "by 10m on n1: it waits for n3, which must answer", false},
+		{core.Removal{OverdueSince: now + time.Hour}, "by 1m on n1: no member blocks it", false},
+		{core.Removal{OverdueSince: time.Hour, OverdueFor: "n3", Pause: core.PausedForUpgrade}, "by 99h0m on n1: it is paused until all", true},
+		{core.Removal{OverdueSince: time.Hour, Pause: core.PausedForLayout}, "'dynamo layout'", true},
 	} {
-		st := nodestatus.Of(core.ClusterStatus{Self: "n1", Forgetting: c.state}, time.UTC)
+		st := nodestatus.Of(core.ClusterStatus{Self: "n1", Removal: c.state}, time.UTC)
 		st.Members = []nodestatus.Member{{ID: "n2", Status: "dead"}, {ID: "n3", Status: "alive"}}
 		got := slices.DeleteFunc(st.Notes(time.Unix(0, int64(now))), func(n nodestatus.Note) bool { return !n.IsAboutRemoval() })
 		right := len(got) == 0

@@ -255,7 +255,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		},
 		Hints:      hintsOf(&st),
 		ReadRepair: ReadRepair(st.Repairs),
-		Forgetting: forgettingOf(&st, at),
+		Forgetting: removalOf(&st, at),
 		Background: backgroundOf(&st.Background),
 		Guarded:    guardedOf(&st),
 	}

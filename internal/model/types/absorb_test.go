@@ -42,9 +42,9 @@ func (c *counted) checkField(t fatal, s state) {
 	}
 }
 
-// forgetInUse removes unused clock entries as it happens for a key in use. The copies may differ, but must have versions
+// removeEntriesInUse removes unused clock entries as it happens for a key in use. The copies may differ, but must have versions
 // of the same ended actors.
-func (c *counted) forgetInUse() {
+func (c *counted) removeEntriesInUse() {
 	ended := func(a version.Actor) bool {
 		return !slices.ContainsFunc(c.nodes, func(n countedNode) bool { return c.actor(&n) == a })
 	}
@@ -58,7 +58,7 @@ func (c *counted) forgetInUse() {
 }
 
 // A node counts a field in each of its starts. Some starts put a field that stays, and some end with an increment that
-// only one peer gets. Each increment counts once, whenever clock entries are forgotten and the peers' copies arrive.
+// only one peer gets. Each increment counts once, whenever clock entries are removed and the peers' copies arrive.
 func TestAbsorbModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCounted()
@@ -85,9 +85,9 @@ func TestAbsorbModel(t *testing.T) {
 			c.nodes[1].receive(t, n.state)
 			c.nodes[2].receive(t, n.state)
 			disk := n.state
-			maybe("forget", c.forgetInUse)
+			maybe("forget", c.removeEntriesInUse)
 			maybe("add", add)
-			// Only a share with an order counts exactly if a crash brings forgotten clock entries back.
+			// Only a share with an order counts exactly if a crash brings removed clock entries back.
 			if c.unordered || rapid.Bool().Draw(t, "sync") {
 				disk = n.state
 			}

@@ -130,11 +130,11 @@ func (f *field) isLatest(s *share) bool {
 // seen.
 func (t *tally) replaced(clock version.Clock) []amount {
 	var room [fewAmounts]amount
-	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), t.live, clock)
+	return latestAmounts(appendAmountsOf(append(room[:0], t.seen...), t.live), t.live, clock)
 }
 
-// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more. It modifies all.
-func prune(all []amount, shares []share, clock version.Clock) (kept []amount) {
+// latestAmounts returns the latest amount of each actor, in order. It leaves out those that cannot appear any more. It modifies all.
+func latestAmounts(all []amount, shares []share, clock version.Clock) (kept []amount) {
 	all = latestOfActors(all)
 	kept = slices.Grow(kept, len(all))
 	for len(all) > 0 {
@@ -149,11 +149,11 @@ func prune(all []amount, shares []share, clock version.Clock) (kept []amount) {
 
 // appendNeeded appends those amounts of one node that can still appear. An amount is needed if the clock has an entry for its
 // actor, or if one of the shares carries it. While a node has such an amount, a share of it may go on elsewhere and carry
-// forgotten ones, so up to id.PruneClockEntries of these stay too. Nothing says which of them are the latest, because the numbers
+// removed ones, so up to id.ShortenClockEntries of these stay too. Nothing says which of them are the latest, because the numbers
 // of starts are random.
 func appendNeeded(kept, ofNode []amount, shares []share, clock version.Clock) []amount {
 	var room [fewAmounts]amount
-	forgotten, spare, first := room[:0], id.PruneClockEntries, len(kept)
+	removed, spare, first := room[:0], id.ShortenClockEntries, len(kept)
 	for _, a := range ofNode {
 		switch {
 		case clock.Max(a.actor) > 0:
@@ -161,11 +161,11 @@ func appendNeeded(kept, ofNode []amount, shares []share, clock version.Clock) []
 		case isCarried(a.actor, shares):
 			kept, spare = append(kept, a), spare-1
 		default:
-			forgotten = append(forgotten, a)
+			removed = append(removed, a)
 		}
 	}
-	if len(kept) > first && len(forgotten) > 0 && spare > 0 {
-		kept = append(kept, forgotten[:min(spare, len(forgotten))]...)
+	if len(kept) > first && len(removed) > 0 && spare > 0 {
+		kept = append(kept, removed[:min(spare, len(removed))]...)
 		slices.SortFunc(kept[first:], func(a, b amount) int { return a.actor.Compare(b.actor) })
 	}
 	return kept

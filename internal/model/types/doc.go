@@ -1,5 +1,5 @@
 // Package types has counters, sets and maps, whose concurrent changes merge. Their state is in the versions of
-// one key, so that quorums, hints, repair, expiry and forgetting work for them as for values:
+// one key, so that quorums, hints, repair, expiry and the removal of tombstones work for them as for values:
 //
 //   - Each member of a set and each field of a map is a version of its own (version.Part). A change replaces only
 //     the versions of its field that it has seen, so concurrent changes of other fields stay, and so does a member
@@ -26,5 +26,5 @@
 // knows that it has not. So if a key has more than 1,000 remnants, each owner removes its own
 // amounts from them, once in 1,000 versions that it mints, and sends the whole key (Trim). It
 // leaves the amounts of the fields that existed when it last did so, and of about 2,000 more.
-// Amounts of an earlier start or of a fallback go when forgetting has removed their clock entry.
+// Amounts of an earlier start or of a fallback go when a round has removed their clock entry.
 package types

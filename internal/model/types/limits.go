@@ -47,7 +47,7 @@ func isRemnant(v *version.Version) bool { return v.Kind == version.Count && !v.I
 // set: only its clock covers all states of the shares whose remnants are gone.
 //
 // Only the actor of a share knows that it has not continued it. So each actor removes its own amounts, and those of actors
-// that forgetting has removed from the clock. The amounts of an actor grow only while it counts, so they are bounded.
+// that a round has removed from the clock. The amounts of an actor grow only while it counts, so they are bounded.
 //
 // durable returns the clock that the key has on the owner's disk. Newer remnants stay, because after a crash the owner could
 // find its share again, and carry it into a new one.
@@ -110,7 +110,7 @@ func needsTrim(set version.Siblings, actor version.Actor, before uint64) bool {
 
 // trimRemnant returns the amounts that a remnant must keep, and whether the actor must write it again.
 //
-// Forgetting removes an actor from the clock only if it has no version. So a remnant is also written again if it could
+// A round removes an actor from the clock only if it has no version. So a remnant is also written again if it could
 // keep its own amounts from being removed: it has an amount of its own actor, or is from an earlier actor of this node.
 func trimRemnant(v *version.Version, p *part, actor version.Actor, clock version.Clock) (seen []amount, changed bool) {
 	all := p.seen
@@ -119,7 +119,7 @@ func trimRemnant(v *version.Version, p *part, actor version.Actor, clock version
 	}
 	n := len(all)
 	own := func(a amount) bool { return a.actor == actor || bug.On(bug.TrimOthers) }
-	seen = prune(slices.DeleteFunc(all, own), nil, clock)
+	seen = latestAmounts(slices.DeleteFunc(all, own), nil, clock)
 	minter := v.Dot.Actor
 	pins := minter.Node == actor.Node || slices.ContainsFunc(seen, func(a amount) bool { return a.actor == minter })
 	return seen, len(seen) < n || minter != actor && pins

@@ -62,7 +62,7 @@ func TestTrimModel(t *testing.T) {
 			},
 			"settle": func(*rapid.T) { c.settle() },
 			"agree":  func(*rapid.T) { c.agree() },
-			"forget": func(*rapid.T) { node().forget() },
+			"forget": func(*rapid.T) { node().removeClockEntries() },
 			"": func(t *rapid.T) {
 				for i := range c.nodes {
 					n := &c.nodes[i]

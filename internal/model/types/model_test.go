@@ -93,7 +93,7 @@ func (c *counted) merged() state {
 	return merged
 }
 
-// settle removes the clock entries that are not used any more, if all copies are equal. Forgetting does so.
+// settle removes the clock entries that are not used any more, if all copies are equal. A removal round does so.
 func (c *counted) settle() {
 	merged := c.merged()
 	merged.set = merged.set.WithoutUnused()
@@ -119,8 +119,8 @@ func (c *counted) agree() {
 	}
 }
 
-// forget removes the clock entries that all members have confirmed.
-func (n *countedNode) forget() {
+// removeClockEntries removes the clock entries that all members have confirmed.
+func (n *countedNode) removeClockEntries() {
 	n.set, n.dropped, n.agreed = n.set.Without(n.agreed), n.dropped.Join(n.agreed), version.Clock{}
 }
 
@@ -175,7 +175,7 @@ type fatal interface {
 }
 
 // Concurrent increments all count, and a delete removes exactly those that it has seen, whatever nodes restart,
-// lose a part of their disk, or forget clock entries.
+// lose a part of their disk, or remove clock entries.
 func TestCounterModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCounted()
@@ -203,7 +203,7 @@ func TestCounterModel(t *testing.T) {
 			"format": func(*rapid.T) { c.unordered = !c.unordered },
 			"settle": func(*rapid.T) { c.settle() },
 			"agree":  func(*rapid.T) { c.agree() },
-			"forget": func(*rapid.T) { node().forget() },
+			"forget": func(*rapid.T) { node().removeClockEntries() },
 			"":       func(t *rapid.T) { c.check(t) },
 		})
 	})

@@ -8,16 +8,16 @@ import (
 )
 
 // Nodes that restart all the time do not make the versions of a counter more or larger without limit, because
-// forgetting removes the clock entries of their earlier starts. Deletes do not either.
+// a round removes the clock entries of their earlier starts. Deletes do not either.
 func TestSharesDoNotPileUp(t *testing.T) {
 	for _, test := range []struct {
 		name              string
 		restarts, deletes int // how many rounds lie between them; 0: none
 		limit             int // amounts in all versions
 	}{
-		{"restarts", 1, 0, 3 + id.PruneClockEntries + 1},
+		{"restarts", 1, 0, 3 + id.ShortenClockEntries + 1},
 		{"deletes", 0, 1, 3 + 3},
-		{"both", 7, 3, 3 * (id.PruneClockEntries + 1)},
+		{"both", 7, 3, 3 * (id.ShortenClockEntries + 1)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCounted()
@@ -35,7 +35,7 @@ func TestSharesDoNotPileUp(t *testing.T) {
 					c.nodes[i].state = n.state
 				}
 				largest = max(largest, countAmounts(n.set))
-				if n.set.Unused() > id.PruneClockEntries {
+				if n.set.Unused() > id.ShortenClockEntries {
 					c.settle()
 				}
 			}
@@ -57,9 +57,9 @@ func countAmounts(set version.Siblings) (n int) {
 	return n
 }
 
-// A delete removes what a share carries, also if its node has forgotten the clock entries of the carried amounts and
+// A delete removes what a share carries, also if its node has removed the clock entries of the carried amounts and
 // the node of the share has not.
-func TestDeleteAfterForgetting(t *testing.T) {
+func TestDeleteAfterRemovalOfEntries(t *testing.T) {
 	c := newCounted()
 	n0, n1 := &c.nodes[0], &c.nodes[1]
 	c.add(t, n0, 1)
@@ -67,7 +67,7 @@ func TestDeleteAfterForgetting(t *testing.T) {
 	c.add(t, n0, 10)
 	c.agree()
 	c.add(t, n0, 100) // n1 has not seen this
-	n1.forget()
+	n1.removeClockEntries()
 	c.delete(n1)
 	c.agree()
 	c.check(t)
@@ -75,10 +75,10 @@ func TestDeleteAfterForgetting(t *testing.T) {
 	c.check(t)
 }
 
-// A share carries amounts whose clock entries are forgotten, and one that still has its entry. Its node goes on counting
+// A share carries amounts whose clock entries are removed, and one that still has its entry. Its node goes on counting
 // while another one deletes the counter twice. The numbers of the starts do not say which of them are the latest.
 func TestDeletesOfCarriedAmounts(t *testing.T) {
-	for restarts := range 4 * id.PruneClockEntries {
+	for restarts := range 4 * id.ShortenClockEntries {
 		c := newCounted()
 		n0, n1 := &c.nodes[0], &c.nodes[1]
 		for range restarts { // the list of what deletes have seen fills up
@@ -94,7 +94,7 @@ func TestDeletesOfCarriedAmounts(t *testing.T) {
 		c.agree()
 		c.restart(n0)
 		c.add(t, n0, 100)
-		n0.forget()
+		n0.removeClockEntries()
 		n1.state = n0.state
 		for range 2 {
 			c.add(t, n1, 1000)

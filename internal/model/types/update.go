@@ -382,7 +382,7 @@ func (w *writer) count(f *field, p *part, sum, delta int64) (total int64, code c
 		}
 	}
 	if len(seen) > 0 {
-		p.seen = prune(seen, slices.Concat(f.tally.live, f.hiddenShares(), []share{p.share}), w.set.Clock)
+		p.seen = latestAmounts(seen, slices.Concat(f.tally.live, f.hiddenShares(), []share{p.share}), w.set.Clock)
 	}
 	w.write(p)
 	return total + delta, contract.CodeOK
@@ -406,7 +406,7 @@ func (w *writer) result(number int64) Result {
 }
 
 // counted returns the versions whose amounts the writes keep. A node that gets only the delta needs them in its
-// clock. Otherwise it would drop the amounts, because it would take their versions for forgotten.
+// clock. Otherwise it would drop the amounts, because it would take their versions for removed.
 func (w *writer) counted() version.Clock {
 	dots := make([]version.Dot, 0, len(w.amounts))
 	for i := range w.amounts {

@@ -134,7 +134,7 @@ func TestSets(t *testing.T) {
 	a.srem(1, "new")
 	a.shows("none")
 	if !expiry.IsGone(a.set, a.wall) {
-		t.Errorf("an empty set is not forgotten: %s", describe(a.set))
+		t.Errorf("an empty set is not removed: %s", describe(a.set))
 	}
 	a.hset(1, "f", "v") // another type can follow
 	a.shows("map f=v")
@@ -233,7 +233,7 @@ func TestMapExpires(t *testing.T) {
 	a.wall = 1000
 	a.shows("none")
 	if !expiry.IsGone(a.set, 1000) {
-		t.Errorf("it is not forgotten: %s", describe(a.set))
+		t.Errorf("it is not removed: %s", describe(a.set))
 	}
 }
 

@@ -74,8 +74,8 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 	case "prune":
 		node := arg(t, d, "node")
 		set := s.nodes[node]
-		pruned := actor(arg(t, d, "actor"))
-		set = Siblings{Clock: without(set.Clock, func(a Actor) bool { return a == pruned }), Versions: set.Versions}
+		shortened := actor(arg(t, d, "actor"))
+		set = Siblings{Clock: without(set.Clock, func(a Actor) bool { return a == shortened }), Versions: set.Versions}
 		return s.set(node, set)
 	case "show":
 		return s.show(arg(t, d, "node"))

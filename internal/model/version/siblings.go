@@ -33,7 +33,7 @@ type Kind uint8
 const (
 	Value Kind = iota // the whole value of the key
 	Part              // a member of a set or a field of a map
-	// Count is a part that counts. Its data is kept until the version is replaced or forgotten, also by
+	// Count is a part that counts. Its data is kept until the version is replaced or removed, also by
 	// deletes, so that later versions of the same count can be compared with it.
 	Count
 	// Expiry is a tombstone that says when a life of the key expires, or that it never does. It has no data. Links have this kind too.

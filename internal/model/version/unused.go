@@ -15,7 +15,7 @@ func (s Siblings) Unused() int {
 }
 
 // WithoutUnused returns s without its unused clock entries. Callers must follow the rules for
-// forgetting. In particular, a node that removes the entry of its own actor must take a new epoch,
+// removal. In particular, a node that removes the entry of its own actor must take a new epoch,
 // because it would use old dots again.
 func (s Siblings) WithoutUnused() Siblings {
 	return Siblings{Clock: s.Clock.only(s.hasVersionOf), Versions: s.Versions}

@@ -12,8 +12,8 @@ import (
 func TestWithoutUnused(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set := genSiblings(t)
-		pruned := set.WithoutUnused()
-		if err := pruned.Validate(); err != nil {
+		shortened := set.WithoutUnused()
+		if err := shortened.Validate(); err != nil {
 			t.Fatal(err)
 		}
 		present := map[Actor]bool{}
@@ -30,10 +30,10 @@ func TestWithoutUnused(t *testing.T) {
 			t.Fatalf("%d actors of %v are unused, want %d", got, set.Clock, want)
 		}
 		want := without(set.Clock, func(a Actor) bool { return !present[a] })
-		if !pruned.Clock.Equal(want) || len(pruned.Versions) != len(set.Versions) || pruned.Unused() != 0 {
-			t.Fatalf("%v is pruned to %v, want %v", set.Clock, pruned.Clock, want)
+		if !shortened.Clock.Equal(want) || len(shortened.Versions) != len(set.Versions) || shortened.Unused() != 0 {
+			t.Fatalf("%v is shortened to %v, want %v", set.Clock, shortened.Clock, want)
 		}
-		if merged, err := Merge(set, pruned); err != nil || !merged.Equal(set) {
+		if merged, err := Merge(set, shortened); err != nil || !merged.Equal(set) {
 			t.Fatalf("merging with the old set gives %v, %v, want the old set", merged.Clock, err)
 		}
 	})
@@ -51,7 +51,7 @@ func TestWithoutUnusedIsolatedDots(t *testing.T) {
 	ctx := DotClock(Dot{Actor: a, Counter: 7})
 	set, dot := Siblings{}.Put(ctx, b, Write{Data: []byte("v")})
 	if got := set.WithoutUnused().Clock; !got.Equal(DotClock(dot)) || set.Unused() != 1 {
-		t.Errorf("%v is pruned to %v", set.Clock, got)
+		t.Errorf("%v is shortened to %v", set.Clock, got)
 	}
 }
 

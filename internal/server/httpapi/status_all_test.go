@@ -16,11 +16,11 @@ import (
 
 func TestStatusOfAllMembers(t *testing.T) {
 	there := changing(t, "n3")
-	there.Forgetting = core.Forgetting{OverdueSince: time.Minute, OverdueFor: "n2"}
+	there.Removal = core.Removal{OverdueSince: time.Minute, OverdueFor: "n2"}
 	n3 := httptest.NewServer(http.HandlerFunc(newServer(&fake{status: there}).ServePeer))
 	defer n3.Close()
 	st := changing(t, "n1")
-	st.Forgetting.OverdueSince = time.Hour
+	st.Removal.OverdueSince = time.Hour
 	st.Members[2].Addr = n3.Listener.Addr().String()
 	st.Members[1].Addr = st.Members[2].Addr // so the wrong node answers for n2
 	s := newChecked(Options{Backend: &fake{status: st}, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})

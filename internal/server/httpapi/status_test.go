@@ -44,8 +44,8 @@ func TestStatusWithoutCluster(t *testing.T) {
 func TestStatusOfACluster(t *testing.T) {
 	f := &fake{status: core.ClusterStatus{
 		Self: "n1", Cluster: 0xabc, Replicas: 3, Serving: true, Pulls: 5, PullsLeft: 2, UnownedPartitions: 1, Blocking: []id.Node{"n2"},
-		Trees:      core.TreeReport{Building: 2, Pairs: 10, Compared: 10, Since: 1_700_000_000 * time.Second, Repaired: 7},
-		Forgetting: core.Forgetting{Reaped: 3, Pruned: 4, Waiting: 5, Cancelled: 6, Blocker: "n2", BlockedSince: 90 * time.Second},
+		Trees:   core.TreeReport{Building: 2, Pairs: 10, Compared: 10, Since: 1_700_000_000 * time.Second, Repaired: 7},
+		Removal: core.Removal{Keys: 3, ClockEntries: 4, Waiting: 5, Cancelled: 6, Blocker: "n2", BlockedSince: 90 * time.Second},
 		Members: []core.MemberStatus{
 			{Member: core.Member{ID: "n1", Addr: "127.0.0.1:1", Zone: "a", Datacentre: "zrh", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n2", Addr: "127.0.0.1:2", Zone: "b", State: core.Joining}, Status: core.Suspected, Circuit: core.Circuit{State: core.CircuitHalfOpen}},

@@ -14,7 +14,7 @@ func TestOnlyOldestOverdueKeyHasNote(t *testing.T) {
 	since := map[string]time.Duration{"n1": 2 * time.Hour, "n2": time.Hour}
 	report := func(node string) *Report {
 		st := nodestatus.Of(core.ClusterStatus{
-			Self: id.Node(node), Serving: true, UnderReplicated: true, Forgetting: core.Forgetting{Blocker: "n4", OverdueSince: since[node]},
+			Self: id.Node(node), Serving: true, UnderReplicated: true, Removal: core.Removal{Blocker: "n4", OverdueSince: since[node]},
 		}, time.UTC)
 		return Own(&st, "", 0, history.Series{}, time.Now())
 	}

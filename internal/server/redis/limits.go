@@ -35,7 +35,7 @@ const (
 	maxStarted = 64
 
 	// maxRecent limits the keys whose latest writes a connection remembers, each in about 200 bytes. recentFor limits the
-	// time. It is shorter than the cluster takes to forget a write: requests for a forgotten one fail while any member is down.
+	// time. It is shorter than the cluster takes to remove a tombstone: requests for a removed one fail while any member is down.
 	maxRecent = 256
 	recentFor = 5 * time.Minute
 

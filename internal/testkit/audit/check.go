@@ -41,7 +41,7 @@ type Problem struct {
 //   - contexts: a context covers exactly what its client has seen.
 //   - strict quorum: a strict read finds each strict write that had ended before it began, if R
 //     and W together exceed the number of owners. Reduced quorums do not count.
-//   - sessions: a read covers the context that it was sent with. Nothing may be forgotten while the log is
+//   - sessions: a read covers the context that it was sent with. Nothing may be removed while the log is
 //     recorded.
 //   - convergence: exactly N nodes have the key, and their sets are equal.
 func (l *Log) Check(final func(key string) []Replica) (problems []Problem) {

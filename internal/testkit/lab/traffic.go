@@ -93,7 +93,7 @@ func classify(e *core.Envelope) (kind string, routine bool) {
 		return "hint", false
 	case core.MachineAntiEntropy:
 		return "tree", false
-	case core.MachineForget:
+	case core.MachineRemoval:
 		return "forget", false
 	default:
 		return "gossip", true

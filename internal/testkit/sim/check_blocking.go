@@ -64,7 +64,7 @@ func (c blockingChecker) checkBlockingRead(p *process, o *operation, r *core.Res
 			continue
 		}
 		durable, _ := k.CoveredBy(q.durable[k.index].Clock)
-		if found.Minus(durable).Minus(k.forgotten).IsEmpty() {
+		if found.Minus(durable).Minus(k.removed).IsEmpty() {
 			holders++
 		}
 	}

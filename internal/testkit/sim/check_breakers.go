@@ -44,7 +44,7 @@ func (c breakerChecker) checkCallAllowed(p *process, l *loop, e *core.Envelope) 
 		return
 	}
 	switch e.Req.Machine() {
-	case core.MachineHandoff, core.MachineAntiEntropy, core.MachineForget, core.MachineLease, core.MachineBarrier:
+	case core.MachineHandoff, core.MachineAntiEntropy, core.MachineRemoval, core.MachineLease, core.MachineBarrier:
 	case core.MachineCoordinator, core.MachineMembership, core.MachineOutside, core.MachineGuarded:
 		return
 	}

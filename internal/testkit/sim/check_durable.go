@@ -38,7 +38,7 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 	k := o.key
 	if o.write == nil {
 		for i := range r.Set.Versions {
-			if d := r.Set.Versions[i].Dot; c.countHoldersOrLost(k, d) == 0 && !k.isForgotten(d) {
+			if d := r.Set.Versions[i].Dot; c.countHoldersOrLost(k, d) == 0 && !k.isRemoved(d) {
 				c.fail("durable", "%v answers a get of %s with %v, which is not durable", p.id, k.key, d)
 			}
 		}
@@ -91,7 +91,7 @@ func (c durabilityChecker) checkFound(p *process, o *operation, r *core.Result) 
 	}
 	k, need := o.key, c.copiesNeeded(p, o, r)
 	for i := range k.mints {
-		if d := k.mints[i].dot; r.Context.Covers(d) && !k.forgotten.Has(i) && c.countHoldersOrLost(k, d) < need {
+		if d := k.mints[i].dot; r.Context.Covers(d) && !k.removed.Has(i) && c.countHoldersOrLost(k, d) < need {
 			c.fail("durable", "the answer of %v to %v of %s rests on %v, which is durable at %d nodes; W is %d",
 				p.id, o.op, k.key, d, c.countHoldersOrLost(k, d), need)
 		}

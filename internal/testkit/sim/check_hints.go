@@ -187,9 +187,9 @@ func (c hintChecker) checkEqualByHints(l *ring.Layout, k *keyHistory, copies []o
 }
 
 func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCopy) {
-	isOld := func(stored ownerCopy) bool { return len(k.unforgottenDots(stored.set)) == 0 }
-	if k.removed && !slices.ContainsFunc(copies, func(stored ownerCopy) bool { return !isOld(stored) }) {
-		return // a late message has brought a forgotten tombstone back to some owners
+	isOld := func(stored ownerCopy) bool { return len(k.remainingDots(stored.set)) == 0 }
+	if k.everRemoved && !slices.ContainsFunc(copies, func(stored ownerCopy) bool { return !isOld(stored) }) {
+		return // a late message has brought a removed tombstone back to some owners
 	}
 	if len(copies) != l.OwnerCount() {
 		c.fail("convergence", "%d of %d owners have %s", len(copies), l.OwnerCount(), k.key)
@@ -203,9 +203,9 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 		return set
 	}
 	for _, stored := range copies[1:] {
-		// If only some owners have removed a key or pruned its clock, the others keep the tombstone and the
+		// If only some owners have removed a key or its clock entries, the others keep the tombstone and the
 		// clock. Hints need not copy these.
-		same := shape(stored.set).Equal(shape(copies[0].set)) || (k.removed || k.pruned > 0) && slices.Equal(k.unforgottenDots(stored.set), k.unforgottenDots(copies[0].set))
+		same := shape(stored.set).Equal(shape(copies[0].set)) || (k.everRemoved || k.entryRemovedAt > 0) && slices.Equal(k.remainingDots(stored.set), k.remainingDots(copies[0].set))
 		if !same {
 			c.fail("convergence", "the owners of %s differ after all hints are delivered: %v has %v, %v has %v",
 				k.key, copies[0].node, copies[0].set.Clock, stored.node, stored.set.Clock)
@@ -219,11 +219,11 @@ func (p *process) keeps(k *keyHistory, versions version.Clock) bool {
 	return p.hints.durable[k.index].Clock.Dominates(versions) || p.durable[k.index].Clock.Dominates(versions)
 }
 
-// unforgottenDots returns the dots of the versions that are not forgotten.
-func (k *keyHistory) unforgottenDots(set version.Siblings) []version.Dot {
+// remainingDots returns the dots of the versions that are not removed.
+func (k *keyHistory) remainingDots(set version.Siblings) []version.Dot {
 	var dots []version.Dot
 	for i := range set.Versions {
-		if d := set.Versions[i].Dot; !k.isForgotten(d) {
+		if d := set.Versions[i].Dot; !k.isRemoved(d) {
 			dots = append(dots, d)
 		}
 	}

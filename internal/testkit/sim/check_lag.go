@@ -114,7 +114,7 @@ func (c lagChecker) checkLink(checker string, v *core.View, l core.Link, through
 func (c lagChecker) checkStored(checker string, by id.Node, owner *process, a ack) {
 	k, m := a.key, &a.key.mints[a.mint]
 	stored := owner.hints.everDurable[k.index]
-	if stored.Covers(m.dot) || k.forgotten.Has(a.mint) {
+	if stored.Covers(m.dot) || k.removed.Has(a.mint) {
 		return
 	}
 	if covered, _ := k.CoveredBy(stored); k.Closure(covered).Has(a.mint) {

@@ -55,13 +55,13 @@ func (c oldDiskChecker) checkOldDiskSend(p *process, l *loop, e *core.Envelope) 
 	}
 }
 
-// checkOldDiskData reports a node with a current disk that stores a forgotten value while another node runs on an old copy.
+// checkOldDiskData reports a node with a current disk that stores a removed value while another node runs on an old copy.
 func (c oldDiskChecker) checkOldDiskData(p *process, k *keyHistory, set *version.Siblings) {
 	if p.lostDisk.onOldCopy || !c.hasOldPair() {
 		return
 	}
 	for _, v := range set.Live() {
-		if at, ok := k.At(v.Dot); ok && k.forgotten.Has(at) && v.Expires == 0 && v.Kind == version.Value {
+		if at, ok := k.At(v.Dot); ok && k.removed.Has(at) && v.Expires == 0 && v.Kind == version.Value {
 			c.fail("old disk", "%v stores %v of %s, which only old disks had", p.id, v.Dot, k.key)
 		}
 	}

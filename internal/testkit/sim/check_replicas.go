@@ -47,7 +47,7 @@ func (c replicaChecker) checkKey(all []datacentreLayout, k *keyHistory, copies [
 	}
 	c.checkLost(k, must.Minus(past))
 	must = must.Minus(k.lost)
-	c.history.checkNotForgotten("the final merge", k, shown.Minus(k.endedIn(final, c.now)))
+	c.history.checkNotRemoved("the final merge", k, shown.Minus(k.endedIn(final, c.now)))
 	c.history.checkSiblings("the final merge", k, shown, must)
 	c.emit(keyMerged{k, &final, shown, past})
 	for _, l := range all {
@@ -62,8 +62,8 @@ func (c replicaChecker) checkKey(all []datacentreLayout, k *keyHistory, copies [
 		}
 		c.checkQuorums(l, k, here)
 	}
-	got, ok := c.finalReads[k.index] // its versions may have been forgotten since
-	if ok && !got.Minus(k.forgotten).Minus(k.removedLives).Equal(shown.Minus(k.forgotten).Minus(k.removedLives)) {
+	got, ok := c.finalReads[k.index] // its versions may have been removed since
+	if ok && !got.Minus(k.removed).Minus(k.removedLives).Equal(shown.Minus(k.removed).Minus(k.removedLives)) {
 		c.fail("convergence", "a get of %s from all owners returns other versions than they have", k.key)
 	}
 }
@@ -81,7 +81,7 @@ func (c replicaChecker) whyRequired(k *keyHistory, i int) string {
 // checkLost reports the missing mints, unless they were lost with their disks or set aside. Lost disks must not take those that more
 // nodes had acknowledged than may lose their disks.
 func (c replicaChecker) checkLost(k *keyHistory, missing audit.Set) {
-	lost := missing.And(k.lost).Minus(k.forgotten)
+	lost := missing.And(k.lost).Minus(k.removed)
 	aside := lost.And(k.setAside)
 	lost = lost.Minus(aside)
 	for n, acked := range k.acked {

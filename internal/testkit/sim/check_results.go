@@ -43,7 +43,7 @@ func (c resultChecker) getDone(o *operation, r *core.Result) {
 	c.checkCovered(o, r, covered)
 	c.verify(func() {
 		if !c.mayShowOldData() {
-			c.history.checkNotForgotten("a get", k, shown)
+			c.history.checkNotRemoved("a get", k, shown)
 		}
 	})
 	k.observed.AddAll(shown)

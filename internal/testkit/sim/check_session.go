@@ -15,7 +15,7 @@ func (c sessionChecker) observe(e event) {
 }
 
 // checkSession checks that a get covers what its client has seen. Only what no member has may be missing: it
-// was forgotten, or lost with all disks that had it.
+// was removed, or lost with all disks that had it.
 func (c sessionChecker) checkSession(o *operation, r *core.Result, covered audit.Set) {
 	if o.seen == nil {
 		return

@@ -206,10 +206,10 @@ func TestSessions(t *testing.T) {
 	get.seen = s.acked(o, dot)
 	s.w.emit(finished{get, &core.Result{Code: core.CodeStale}})
 	s.expect()
-	s.k.forgotten.Add(0)
+	s.k.removed.Add(0)
 	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 	s.expect()
-	s.k.forgotten = nil
+	s.k.removed = nil
 	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 	s.expect("session")
 }
@@ -340,7 +340,7 @@ func (s *story) view() *core.View {
 	return &core.View{Layouts: core.LayoutState{Live: []*ring.Layout{s.layout}, Phase: core.PhaseDone}}
 }
 
-func TestCorrectReapingPasses(t *testing.T) {
+func TestCorrectRemovalPasses(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
@@ -353,8 +353,8 @@ func TestCorrectReapingPasses(t *testing.T) {
 	s.acked(again, dot2)
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(newer, newer, newer))
 	s.expect()
-	if n := s.w.report.Stats; n.Reaped != 3 || n.Recreated != 1 {
-		t.Errorf("%d removals, %d keys written again", n.Reaped, n.Recreated)
+	if n := s.w.report.Stats; n.RemovedKeys != 3 || n.Recreated != 1 {
+		t.Errorf("%d removals, %d keys written again", n.RemovedKeys, n.Recreated)
 	}
 }
 
@@ -376,7 +376,7 @@ func TestResurrection(t *testing.T) {
 	s.expect("lost write", "resurrection", "strict quorum")
 }
 
-func TestIncorrectReaping(t *testing.T) {
+func TestIncorrectRemoval(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
@@ -395,17 +395,17 @@ func TestIncorrectReaping(t *testing.T) {
 	tombstone := s.remove(set, 0, 1, 2)
 	s.w.nodes[1].latest[0] = set // only in memory
 	s.w.nodes[1].up = true
-	forgetChecker{s.w.facts}.checkReplacedGone(s.w.nodes[0], s.k, tombstone)
+	removalChecker{s.w.facts}.checkReplacedGone(s.w.nodes[0], s.k, tombstone)
 	s.expect("forgetting")
 	s = newStory(t)
 	_, set, _ = s.put(version.Siblings{}, nil)
 	tombstone = s.remove(set, 0, 1, 2)
-	forgetChecker{s.w.facts}.checkPruned(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
+	removalChecker{s.w.facts}.checkRemovedEntries(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
 	s.expect("forgetting") // the tombstone's own entry
 }
 
 // An owner loses its disk between its last answer in a round and the removal.
-func TestReapingBesideLostDisk(t *testing.T) {
+func TestRemovalBesideLostDisk(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
 	s.remove(set, 0, 1, 2)
@@ -508,9 +508,9 @@ func TestOwnersMustBeEqualByHints(t *testing.T) {
 }
 
 // TestMonotonicReads checks that a read may miss the result of an earlier blocking read only if
-// it was forgotten meanwhile.
+// it was removed meanwhile.
 func TestMonotonicReads(t *testing.T) {
-	for name, forgotten := range map[string]bool{"goes back": false, "forgotten": true} {
+	for name, removed := range map[string]bool{"goes back": false, "forgotten": true} {
 		s := newStory(t)
 		w, h := s.w, s.w.history
 		w.datacentres[0].stamp = s.view().Layouts.Stamp()
@@ -526,11 +526,11 @@ func TestMonotonicReads(t *testing.T) {
 		_, set, _ := s.put(version.Siblings{}, nil)
 		tombstone := s.remove(set)
 		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
-		if forgotten {
-			h.markForgotten(s.k, tombstone)
+		if removed {
+			h.markRemoved(s.k, tombstone)
 		}
 		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound})
-		if forgotten {
+		if removed {
 			s.expect()
 		} else {
 			s.expect("monotonic reads")

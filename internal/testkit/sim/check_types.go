@@ -78,7 +78,7 @@ func (c typeChecker) checkIncrements(k *keyHistory, e *expectation) {
 // valueGetDone checks a get that reads a counter as a value. The context shows which versions the node has found.
 func (c typeChecker) valueGetDone(o *operation, r *core.Result) {
 	k := o.key
-	if !k.forgotten.IsEmpty() {
+	if !k.removed.IsEmpty() {
 		return // the versions do not follow from the context
 	}
 	covered, _ := k.CoveredBy(r.Context)

@@ -183,7 +183,7 @@ func (w *workload) useBurstTarget(rng *rand.Rand) bool {
 }
 
 // isKeyIdle reports whether clients do not use a key now. The keys take turns, and each is idle
-// for long enough to be forgotten.
+// for long enough to be removed.
 func (w *workload) isKeyIdle(key int) bool {
 	if w.plan.noIdleKeys {
 		return false
@@ -192,7 +192,7 @@ func (w *workload) isKeyIdle(key int) bool {
 	if w.plan.fewStops {
 		turns = 2
 	}
-	return (key+int(w.now/w.plan.forgetTime()))%turns == 0
+	return (key+int(w.now/w.plan.removalTime()))%turns == 0
 }
 
 // drawPause draws the time until the next operation. Half of the pauses are very short, so that
@@ -369,7 +369,7 @@ func (w *workload) noteEarlier(o *operation) {
 
 // noteBeforeMixedWrite records what a write to a mixed key has seen already, and what it must find at the owners.
 func (w *workload) noteBeforeMixedWrite(o *operation) {
-	o.write.covered = o.key.forgottenFor(o.write)
+	o.write.covered = o.key.removedFor(o.write)
 	switch {
 	case o.write.context != nil:
 		o.write.covered.AddAll(o.write.context.seen)

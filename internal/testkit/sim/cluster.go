@@ -58,7 +58,7 @@ func manualPlan(seed uint64, nodes int) *Plan {
 			RequestTimeout: defaultRequest, PeerTimeout: defaultPeer,
 			Breaker: breaker.Default(), Calls: coordinator.Config{Retry: backoff.Default()},
 			Seeds: make([]joinStyle, nodes), Zones: make([]string, nodes), Weights: slices.Repeat([]uint32{1}, nodes),
-			TTL: id.MinTombstoneTTL, ReapInterval: 10 * time.Second,
+			TTL: id.MinTombstoneTTL, RemovalInterval: 10 * time.Second,
 		},
 		ClientPlan: ClientPlan{Clients: 1 + Clients}, // the first one reads for Check
 	}

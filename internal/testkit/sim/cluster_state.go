@@ -147,7 +147,7 @@ func (w *world) promised(k *keyHistory) (all []Promise) {
 			}
 		}
 	}
-	must.Minus(k.ReplacedBy(stored)).Minus(k.forgotten).Each(func(i int) {
+	must.Minus(k.ReplacedBy(stored)).Minus(k.removed).Each(func(i int) {
 		m := &k.mints[i]
 		if m.tombstone {
 			return

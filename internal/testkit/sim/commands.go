@@ -96,7 +96,7 @@ func commands() []command {
 }
 
 // Clients use only a few of the mixed keys at a time, so that they conflict. Then these keys are left alone, and are
-// forgotten if nothing is left.
+// removed if nothing is left.
 const (
 	mixedTurn   = 5 * time.Minute
 	mixedAtOnce = 4

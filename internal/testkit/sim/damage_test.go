@@ -158,7 +158,7 @@ func reapBesideKept(t *testing.T) string {
 	t.Helper()
 	s := withKeptHint(t)
 	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
-	s.run(2 * s.w.plan.forgetTime())
+	s.run(2 * s.w.plan.removalTime())
 	s.w.salvage(s.w.nodes[s.f])
 	if s.run(time.Minute); s.get(s.a, true).Code != core.CodeNotFound {
 		return "the salvage has brought a deleted value back"

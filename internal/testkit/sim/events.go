@@ -35,7 +35,7 @@ func newCheckers(w *facts) []checker {
 		resultChecker{w},
 		newHolderChecker(w), // before hintChecker, which notes the new record
 		hintChecker{w},
-		forgetChecker{w},
+		removalChecker{w},
 		replicaChecker{w},
 		treeChecker{w},
 	}
@@ -143,8 +143,8 @@ type (
 		key    *keyHistory
 		record []byte // nil: it is removed
 	}
-	// keyReaped is the removal of a key by one of its owners.
-	keyReaped struct {
+	// keyRemoved is the removal of a key by one of its owners.
+	keyRemoved struct {
 		by   *process
 		view *core.View
 		key  *keyHistory
@@ -210,7 +210,7 @@ type (
 		set            *version.Siblings
 		shown, covered audit.Set // its mints, and these with all that they replace
 	}
-	// longEqual is a key whose owners have been equal for long enough to forget what they may.
+	// longEqual is a key whose owners have been equal for long enough to remove what they may.
 	longEqual struct {
 		key     *keyHistory
 		deleted bool

@@ -60,9 +60,9 @@ func (w *facts) clockError() time.Duration {
 	return 0
 }
 
-// stillNeeded returns those of some mints that were not forgotten, and have not ended.
+// stillNeeded returns those of some mints that were not removed, and have not ended.
 func (w *facts) stillNeeded(k *keyHistory, mints audit.Set) audit.Set {
-	return w.notEnded(k, mints.Minus(k.forgotten))
+	return w.notEnded(k, mints.Minus(k.removed))
 }
 
 // notEnded returns those of some mints that have not ended.

@@ -339,13 +339,13 @@ func reapUnfilled(t *testing.T) string {
 	s.noPulls = true
 	s.replace(s.a)
 	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
-	reaped := func() bool { return s.Key("k").Copies[s.b].Durable.IsEmpty() }
-	if s.run(2 * s.w.plan.forgetTime()); reaped() {
+	removedKeys := func() bool { return s.Key("k").Copies[s.b].Durable.IsEmpty() }
+	if s.run(2 * s.w.plan.removalTime()); removedKeys() {
 		return "the tombstone is removed while A is not filled"
 	}
 	s.noPulls = false
 	s.awaitFilled(s.a)
-	s.await("the removal of the tombstone", reaped)
+	s.await("the removal of the tombstone", removedKeys)
 	return s.end()
 }
 

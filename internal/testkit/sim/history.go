@@ -45,14 +45,14 @@ type keyHistory struct {
 	// observed has the mints that reads have returned.
 	observed      audit.Set
 	blockingReads blockingReads
-	// forgotten has the mints that the cluster has forgotten: reaped tombstones, pruned clock
+	// removed has the mints that the cluster has removed: tombstones, clock
 	// entries, and everything that these had replaced. No node has a value of them any more.
-	forgotten audit.Set
-	reaped    bool          // the key was reaped and not written since
-	removed   bool          // an owner has reaped the key at some time
-	written   time.Duration // time of the latest mint
-	pruned    time.Duration // when a clock entry was last pruned
-	partial   bool          // owners may have got a change without an earlier one
+	removed          audit.Set
+	tombstoneRemoved bool          // the key was removed and not written since
+	everRemoved      bool          // an owner has removed the key at some time
+	written          time.Duration // time of the latest mint
+	entryRemovedAt   time.Duration // when a clock entry was last removed
+	partial          bool          // owners may have got a change without an earlier one
 	// unseenCounts says that such an owner has removed a change, but not the increments that this change had seen. They
 	// still count, although the history has them as replaced.
 	unseenCounts bool
@@ -119,7 +119,7 @@ type write struct {
 	// or its connection broke.
 	mayBeLate bool
 	found     owed      // the mints of a mixed key that it had to find
-	covered   audit.Set // those that its context covers, or that were forgotten before it began
+	covered   audit.Set // those that its context covers, or that were removed before it began
 	evicted   bool      // a node has destroyed its expired content without a removal round
 }
 
@@ -242,7 +242,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 	}
 }
 
-// recordRemoved checks the removal of a record. It is a hint, a key that an owner has reaped,
+// recordRemoved checks the removal of a record. It is a hint, a key that an owner has removed,
 // or an unowned key.
 func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 	k := h.byKey[string(core.ClientKey(dataKey))]
@@ -255,7 +255,7 @@ func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 		return
 	}
 	if l.view.Layouts.Owns(p.id, l.view.ReadLayout().At(k.position())) {
-		h.emit(keyReaped{p, l.view, k})
+		h.emit(keyRemoved{p, l.view, k})
 	} else {
 		h.emit(keyGivenAway{p, l.view, k})
 	}
@@ -326,14 +326,14 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	}
 	if k.partial && !wr.counts() {
 		had, _ := k.CoveredBy(set.Clock)
-		past.Minus(had).Minus(k.forgotten).Each(func(i int) { k.unseenCounts = k.unseenCounts || k.mints[i].write.counts() })
+		past.Minus(had).Minus(k.removed).Each(func(i int) { k.unseenCounts = k.unseenCounts || k.mints[i].write.counts() })
 	}
 	if at := h.earlierMint(p, wr, &m); at >= 0 && wr.attempts < 2 {
 		h.fail("minted twice", "%v mints write %d to %s as %v, and has already minted it as %v; the client sent it once",
 			p.id, wr.number, k.key, v.Dot, k.mints[at].dot)
 	}
-	if k.reaped {
-		k.reaped = false
+	if k.tombstoneRemoved {
+		k.tombstoneRemoved = false
 		h.report.Stats.Recreated++
 	}
 	k.written = h.now
@@ -367,7 +367,7 @@ func (h *history) earlierMint(p *process, wr *write, m *mint) int {
 
 // replacedBy returns what an overwrite has replaced. This is all that the clock of the
 // resulting set covers, except the versions in the set, and all that these had replaced in
-// turn. The node may never have heard of the latter, or have forgotten it.
+// turn. The node may never have heard of the latter, or have removed it.
 func (k *keyHistory) replacedBy(set *version.Siblings) audit.Set {
 	covered, _ := k.CoveredBy(set.Clock)
 	past := k.Closure(covered)

@@ -115,10 +115,10 @@ func (s *holderStage) releases() int {
 	return len(record)
 }
 
-func (s *holderStage) expectForgotten() {
+func (s *holderStage) expectRemoved() {
 	s.t.Helper()
 	s.run(removalTime)
-	if !s.w.history.byKey["k"].reaped {
+	if !s.w.history.byKey["k"].tombstoneRemoved {
 		s.t.Fatal("the tombstone is not removed, although all holders run")
 	}
 }
@@ -159,7 +159,7 @@ func formerHolderDies(t *testing.T) string {
 }
 
 // releasedThenRestored: F's disk is copied just before it delivers x. F dies as soon as it is released, and returns with
-// the copy when x is deleted and forgotten. Its clock is that of the copy, so only its peers can show that the disk is old.
+// the copy when x is deleted and its tombstone removed. Its clock is that of the copy, so only its peers can show that the disk is old.
 func releasedThenRestored(t *testing.T) string {
 	t.Helper()
 	s := newHolderStage(t)
@@ -179,7 +179,7 @@ func releasedThenRestored(t *testing.T) string {
 	s.must(s.Start(s.a))
 	s.run(time.Minute)
 	s.deleteAtA()
-	s.expectForgotten()
+	s.expectRemoved()
 	s.restoreF(copied)
 	return s.end()
 }
@@ -192,8 +192,9 @@ func (s *holderStage) restoreF(copied time.Duration) {
 	s.must(s.Start(s.f))
 }
 
-// carryFormerHolder: F is released, starts alone from an earlier snapshot, and takes a write. The owners delete and forget it.
-// When F returns, the cluster has the given limit. At first F gets only requests, which expose its disk but lack the decisions.
+// carryFormerHolder: F is released, starts alone from an earlier snapshot, and takes a write. The owners delete it and remove its
+// tombstone. When F returns, the cluster has the given limit. At first F gets only requests, which expose its disk but lack the
+// decisions.
 func carryFormerHolder(t *testing.T, lastLimit int) string {
 	t.Helper()
 	s := newHolderStage(t)
@@ -207,7 +208,7 @@ func carryFormerHolder(t *testing.T, lastLimit int) string {
 	s.restoreF(copied)
 	s.expectOK("the put", s.writeAtF())
 	s.deleteAtA()
-	s.expectForgotten()
+	s.expectRemoved()
 	s.setLimit(lastLimit, s.a)
 	s.w.hold = func(e *core.Envelope) time.Duration {
 		if e.From == nodeID(s.f) {

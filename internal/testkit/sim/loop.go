@@ -56,7 +56,7 @@ type loop struct {
 	filling         bool          // the shard has reported partitions that are not filled
 	filledAt        time.Duration // when it last had such partitions
 	copying         bool          // it has reported partitions that it must copy for a layout change
-	cancelledRounds uint64        // of forgetting, in the latest report
+	cancelledRounds uint64        // of removal, in the latest report
 	slotWaits       uint64        // in the latest report
 }
 
@@ -241,11 +241,11 @@ func (w *world) carryOut(p *process, l *loop) {
 		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Shards {
-		if r.Forgetting.Cancelled < l.cancelledRounds {
-			w.fail("report", "%v: loop %d has cancelled %d rounds, and now reports %d", p.id, l.index, l.cancelledRounds, r.Forgetting.Cancelled)
+		if r.Removal.Cancelled < l.cancelledRounds {
+			w.fail("report", "%v: loop %d has cancelled %d rounds, and now reports %d", p.id, l.index, l.cancelledRounds, r.Removal.Cancelled)
 		}
-		w.report.Stats.Cancelled += r.Forgetting.Cancelled - l.cancelledRounds
-		l.cancelledRounds = r.Forgetting.Cancelled
+		w.report.Stats.Cancelled += r.Removal.Cancelled - l.cancelledRounds
+		l.cancelledRounds = r.Removal.Cancelled
 		w.noteFill(l, &r)
 		if len(r.Links) > 0 {
 			w.emit(lagReported{p, l.view, r.Links})

@@ -15,7 +15,7 @@ func TestLostDatacentreBringsNothingBack(t *testing.T) {
 
 // lostDatacentre lets a node join us while the link is cut, and writes another key there. Then us is lost and removed, and eu
 // deletes the first key. All nodes of us return with their old disks, which have hints for eu. Before they reach eu, it has
-// forgotten the deleted key. Then us gets its own copies again. It returns the failure, or nothing.
+// removed the deleted key. Then us gets its own copies again. It returns the failure, or nothing.
 func lostDatacentre(t *testing.T) string {
 	t.Helper()
 	s := newPlaces(t)
@@ -42,15 +42,15 @@ func lostDatacentre(t *testing.T) string {
 	if bad := s.findValue(); bad != "" {
 		t.Fatalf("the key is not deleted: %s", bad)
 	}
-	s.inject(Fault{Kind: Cut, For: s.plan.forgetTime()})
+	s.inject(Fault{Kind: Cut, For: s.plan.removalTime()})
 	for _, o := range s.operators {
 		if o.kind == Remove && o.state == opAway {
 			o.state = opReturning
 			s.crew.returnOldDisk(o)
 		}
 	}
-	s.runUntil(s.now + s.plan.forgetTime())
-	forgetChecker{s.facts}.checkForgotten(s.key, true)
+	s.runUntil(s.now + s.plan.removalTime())
+	removalChecker{s.facts}.checkRemovedMints(s.key, true)
 	for _, v := range s.report.Violations {
 		t.Error(v)
 	}

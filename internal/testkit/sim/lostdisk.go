@@ -368,13 +368,13 @@ func (w *facts) updateRestored() {
 }
 
 // updateKeyRestored removes the mints that all owners durably have from notRestored
-// and reverted, and also those that are lost or forgotten. All layouts that any node uses
+// and reverted, and also those that are lost or removed. All layouts that any node uses
 // count.
 func (h *history) updateKeyRestored(k *keyHistory) {
 	if k.notRestored.IsEmpty() {
 		return
 	}
-	left := k.notRestored.Minus(k.lost).Minus(k.forgotten)
+	left := k.notRestored.Minus(k.lost).Minus(k.removed)
 	everywhere := left.Clone()
 	for _, l := range h.layoutsInUse() {
 		for _, owner := range l.Owners(l.At(k.position())) {

@@ -34,8 +34,8 @@ func diskScenarios() []diskScenario {
 			},
 			want: func(s *LostDiskStats) bool { return s.YoungCopies == 2 && s.SetAside == 0 && s.Versions > 0 },
 		},
-		{ // The restored disk has keys that were forgotten meanwhile.
-			name: "reap-then-restore", bug: bug.ServeOldDisk, checker: "old disk",
+		{ // The restored disk has keys that were removed meanwhile.
+			name: "removal-then-restore", bug: bug.ServeOldDisk, checker: "old disk",
 			faults: []Fault{{At: 11 * time.Minute, For: time.Second, Kind: Restore, Nodes: thirdNode, By: id.MaxDiskAge + time.Minute}},
 			want:   func(s *LostDiskStats) bool { return s.OldCopies == 1 && s.SetAside == 1 },
 		},

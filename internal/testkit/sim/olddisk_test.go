@@ -41,11 +41,11 @@ func newOldDiskStage(t *testing.T) oldDiskStage {
 	return s
 }
 
-// forgetKey deletes k, and waits until its tombstone is removed.
-func (s oldDiskStage) forgetKey() {
+// deleteAndRemove deletes k, and waits until its tombstone is removed.
+func (s oldDiskStage) deleteAndRemove() {
 	s.t.Helper()
 	s.mustDo(Request{Node: s.a, Op: core.OpDelete, Key: "k", Quorum: 3})
-	if s.run(removalTime); !s.w.history.byKey["k"].reaped {
+	if s.run(removalTime); !s.w.history.byKey["k"].tombstoneRemoved {
 		s.t.Fatal("the tombstone is not removed")
 	}
 }
@@ -110,7 +110,7 @@ func carryBesideOldPeer(t *testing.T) string {
 func overwriteProof(t *testing.T) string {
 	t.Helper()
 	s := newOldDiskStage(t)
-	s.forgetKey()
+	s.deleteAndRemove()
 	s.revertPair()
 	s.restart(s.a)
 	s.restart(s.b)
@@ -121,7 +121,7 @@ func overwriteProof(t *testing.T) string {
 func trustUnverified(t *testing.T) string {
 	t.Helper()
 	s := newOldDiskStage(t)
-	s.forgetKey()
+	s.deleteAndRemove()
 	s.revertPair()
 	s.also = func(e *core.Envelope) time.Duration {
 		if e.Req.Machine() == core.MachineMembership && (e.From == nodeID(s.c) || e.To == nodeID(s.c)) {
@@ -139,7 +139,7 @@ func trustUnverified(t *testing.T) string {
 func refillBesideOldDisk(t *testing.T) string {
 	t.Helper()
 	s := newOldDiskStage(t)
-	s.forgetKey()
+	s.deleteAndRemove()
 	s.revertPair()
 	s.cut(s.a, []int{s.c}, false)
 	s.run(time.Minute)

@@ -92,19 +92,19 @@ type ClusterPlan struct {
 	RequestTimeout time.Duration
 	PeerTimeout    time.Duration
 	// AntiEntropy is the interval in which owners compare their replicas; 0: never.
-	AntiEntropy   time.Duration
-	Breaker       breaker.Config     // zero: no breaker ever opens
-	Calls         coordinator.Config // only how coordinators choose, repeat and hedge their calls
-	Lockstep      bool               // clients send their requests at the same moments to the same node, so that they form groups
-	RepairBytes   uint64             // memory limit for read repairs of a node; 0: reads repair nothing
-	BlockingShare float64            // share of gets with blocking repair
-	Seeds         []joinStyle        // how each node joins, by index
-	Datacentres   []string           // by index; nil: there is only one
-	Link          Link               // between the datacentres
-	Zones         []string           // by index
-	Weights       []uint32           // by index
-	TTL           time.Duration      // of tombstones
-	ReapInterval  time.Duration      // interval in which each partition is searched for keys to forget
+	AntiEntropy     time.Duration
+	Breaker         breaker.Config     // zero: no breaker ever opens
+	Calls           coordinator.Config // only how coordinators choose, repeat and hedge their calls
+	Lockstep        bool               // clients send their requests at the same moments to the same node, so that they form groups
+	RepairBytes     uint64             // memory limit for read repairs of a node; 0: reads repair nothing
+	BlockingShare   float64            // share of gets with blocking repair
+	Seeds           []joinStyle        // how each node joins, by index
+	Datacentres     []string           // by index; nil: there is only one
+	Link            Link               // between the datacentres
+	Zones           []string           // by index
+	Weights         []uint32           // by index
+	TTL             time.Duration      // of tombstones
+	RemovalInterval time.Duration      // interval in which each partition is searched for keys to remove
 }
 
 // ClientPlan says what the clients of a run do, and when.
@@ -227,7 +227,7 @@ func (p *Plan) drawCluster(rng *rand.Rand) {
 	p.LayoutDelay = pick(rng, 100*time.Millisecond, 500*time.Millisecond, 3*time.Second)
 	p.RequestTimeout = defaultRequest
 	p.PeerTimeout = defaultPeer
-	p.TTL, p.ReapInterval = pick(rng, minTTL, minTTL+time.Minute, minTTL+3*time.Minute), pick(rng, 10*time.Second, time.Minute)
+	p.TTL, p.RemovalInterval = pick(rng, minTTL, minTTL+time.Minute, minTTL+3*time.Minute), pick(rng, 10*time.Second, time.Minute)
 	zones, heaviest := rng.IntN(4), 1+rng.IntN(maxWeight)
 	for i := range maxNodes {
 		p.Seeds = append(p.Seeds, pick(rng, joinBySeeds, joinBySeeds, joinByCall))
@@ -387,13 +387,13 @@ func (p *Plan) addLayoutChange(rng *rand.Rand, f Fault) {
 // the node still has keys that it no longer owns.
 func (p *Plan) drawAway(rng *rand.Rand, at time.Duration, on trigger) {
 	f := Fault{At: at, Kind: Away, Nodes: 1 << rng.IntN(p.Initial), On: on}
-	f.For = 2*p.forgetTime() + drawTime(rng, time.Minute)
+	f.For = 2*p.removalTime() + drawTime(rng, time.Minute)
 	p.Faults = append(p.Faults, f)
 }
 
-// forgetTime returns how long nobody may write a key until it is forgotten: two searches of its
+// removalTime returns how long nobody may write a key until it is removed: two searches of its
 // partition, the TTL, and time for the rounds.
-func (p *Plan) forgetTime() time.Duration { return p.TTL + 2*p.ReapInterval + 30*time.Second }
+func (p *Plan) removalTime() time.Duration { return p.TTL + 2*p.RemovalInterval + 30*time.Second }
 
 // someNodes draws a non-empty set of nodes, as bits.
 func (p *Plan) someNodes(rng *rand.Rand) uint32 { return uint32(1 + rng.IntN(1<<p.Nodes-1)) }

@@ -250,7 +250,7 @@ func (w *world) options(p *process) node.Options {
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,
-		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.ReapInterval,
+		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.RemovalInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,
 		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls, Kept: p.lostDisk.kept.lost, HasSetAside: p.lostDisk.hasSetAside,
 	}

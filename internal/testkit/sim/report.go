@@ -76,7 +76,7 @@ type Stats struct {
 	Upgrades     UpgradeStats
 
 	ClientStats
-	ForgetStats
+	RemovalStats
 	FaultStats
 	HealthStats
 
@@ -142,15 +142,15 @@ type ClientStats struct {
 	Siblings   uint64 // gets that found more than one version
 }
 
-// ForgetStats counts the removals of deleted keys and of clock entries.
-type ForgetStats struct {
-	Reaped             uint64 // removals of deleted keys, one for each owner
-	ReapedUnderFaults  uint64 // those of them that happened before healing
-	Pruned             uint64 // removed clock entries, one for each owner
-	PrunedInUse        uint64 // those of keys that were written between the two rounds
-	TombstonesReturned uint64 // reaped tombstones that an owner stored again
-	Recreated          uint64 // reaped keys that were written again
-	Cancelled          uint64 // cancelled rounds of forgetting
+// RemovalStats counts the removals of deleted keys and of clock entries.
+type RemovalStats struct {
+	RemovedKeys            uint64 // removals of deleted keys, one for each owner
+	RemovedKeysUnderFaults uint64 // those of them that happened before healing
+	RemovedEntries         uint64 // removed clock entries, one for each owner
+	RemovedEntriesInUse    uint64 // those of keys that were written between the two rounds
+	TombstonesReturned     uint64 // removed tombstones that an owner stored again
+	Recreated              uint64 // removed keys that were written again
+	Cancelled              uint64 // cancelled removal rounds
 }
 
 // FaultStats counts faults and changes of the cluster.
@@ -285,7 +285,7 @@ func (s *Stats) String() string {
 	line("upgrades", "%d clusters; members took a newer format %d times, %d of them during faults", s.Upgrades.Clusters, s.Upgrades.Agreed, s.Upgrades.AmidFaults)
 	line("outcomes", "%s", counts(s.Results))
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
-	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries pruned, %d of them in use, %d rounds cancelled", s.Reaped, s.ReapedUnderFaults, s.TombstonesReturned, s.Recreated, s.Pruned, s.PrunedInUse, s.Cancelled)
+	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithEnds, s.Ended, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)

@@ -25,7 +25,7 @@ func rowScenarios() []coretest.Scenario {
 		{Name: "range-hints", Bug: bug.RangeWithoutHints, Run: rangeHints},
 		{Name: "range-lost-page", Bug: bug.DiscardKeepsIndex, Run: rangeLostPage},
 		{Name: "watch-lost-entry", Bug: bug.DiscardKeepsIndex, Run: watchLostEntry},
-		{Name: "watch-forgotten", Bug: bug.WatchBelowFloor, Run: watchForgotten},
+		{Name: "watch-removed", Bug: bug.WatchBelowFloor, Run: watchRemoved},
 		{Name: "watch-old-disk", Bug: bug.WatchAnyRun, Run: watchOldDisk},
 		{Name: "watch-refilled", Bug: bug.WatchAfterLoss, Run: watchRefilled},
 		{Name: "watch-lost-source", Bug: bug.KeepOtherSources, Run: watchLostSource},
@@ -240,15 +240,15 @@ func watchLostEntry(t *testing.T) string {
 	return s.catchUp(s.a, "1")
 }
 
-// watchForgotten: a row is deleted, and its tombstone is removed, while the watcher is away.
-func watchForgotten(t *testing.T) string {
+// watchRemoved: a row is deleted, and its tombstone is removed, while the watcher is away.
+func watchRemoved(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
 	s.write(s.a, core.OpPut, "1")
 	s.follow(s.a, "1", false)
 	s.write(s.a, core.OpDelete, "1")
 	s.noRepairs = false
-	if s.run(2 * s.w.plan.forgetTime()); !s.Key("k/1").Copies[s.a].Replica.IsEmpty() {
+	if s.run(2 * s.w.plan.removalTime()); !s.Key("k/1").Copies[s.a].Replica.IsEmpty() {
 		t.Fatal("the tombstone stays")
 	}
 	return s.catchUp(s.a, "")

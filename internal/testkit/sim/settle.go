@@ -24,8 +24,8 @@ func (w *world) checkOrdinaryKeys() {
 	if w.aborted {
 		return
 	}
-	w.checkForgetting()
-	w.waitUntilConverged() // owners must also be equal after forgetting
+	w.checkRemovalRounds()
+	w.waitUntilConverged() // owners must also be equal after removal
 	w.load.checkWatchers()
 	w.readAll()
 	w.checkEnd()

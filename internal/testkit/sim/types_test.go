@@ -72,9 +72,9 @@ func TestCounterWithoutAnIncrement(t *testing.T) {
 	s.expect("types")
 }
 
-func TestForgottenIncrement(t *testing.T) {
+func TestRemovedIncrement(t *testing.T) {
 	s := newCounterStory(t)
-	s.w.history.markForgotten(s.k, s.add(version.Siblings{}))
+	s.w.history.markRemoved(s.k, s.add(version.Siblings{}))
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("increments")
 }
@@ -101,10 +101,10 @@ func (s *story) putAndAdd() (put *operation, set version.Siblings) {
 	return put, set
 }
 
-func TestForgottenIncrementAfterAPut(t *testing.T) {
+func TestRemovedIncrementAfterAPut(t *testing.T) {
 	s := newStory(t)
 	_, set := s.putAndAdd()
-	s.w.history.markForgotten(s.k, set)
+	s.w.history.markRemoved(s.k, set)
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("increments")
 }

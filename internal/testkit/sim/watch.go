@@ -21,7 +21,7 @@ const (
 )
 
 // watcher watches a collection as the servers do for their clients. It moves from node to node, loses its connection after any
-// event, and is sometimes away for so long that deletes are forgotten. Each time that it is current, it must have the rows of its source.
+// event, and is sometimes away for so long that tombstones are removed. Each time that it is current, it must have the rows of its source.
 type watcher struct {
 	w     *world
 	rng   *rand.Rand
@@ -169,7 +169,7 @@ func (t *watcher) planNext(e *core.Events) {
 	w := t.w
 	switch {
 	case !w.healing && t.rng.IntN(100) == 0:
-		t.after(drawTime(t.rng, pick(t.rng, time.Minute, 2*w.plan.forgetTime())), false)
+		t.after(drawTime(t.rng, pick(t.rng, time.Minute, 2*w.plan.removalTime())), false)
 	case !e.Current || e.Comparing || t.noticed:
 		t.after(drawTime(t.rng, 2*w.plan.Latency), false)
 	default:

@@ -54,6 +54,6 @@
 //
 // When a datacentre is removed, its members set their data aside and join again as new nodes. So do nodes
 // of other datacentres that waited in this datacentre for copies of their own. The oldest datacentre that
-// remains is the first one. Only this one adds datacentres and begins rounds of forgetting. Gossip
+// remains is the first one. Only this one adds datacentres and begins removal rounds. Gossip
 // carries layouts and decisions to all nodes, but stamps are compared only within a datacentre.
 package layouts

@@ -202,9 +202,9 @@ func breakForwards() map[string]breaks {
 	}
 }
 
-// breakForgetting returns functions that make the messages about tombstones malformed, by
+// breakRemoval returns functions that make the messages about tombstones malformed, by
 // the expected error.
-func breakForgetting() map[string]breaks {
+func breakRemoval() map[string]breaks {
 	return map[string]breaks{
 		"the unknown kind 4": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[*dynamov1.Envelope_Track](t, b)
@@ -224,7 +224,7 @@ func breakForgetting() map[string]breaks {
 		},
 		"a round has 1025 keys": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[forgetOf](t, b)
-			m.Forget.Keys = slices.Repeat(m.Forget.Keys, core.MaxForgetKeys+1)
+			m.Forget.Keys = slices.Repeat(m.Forget.Keys, core.MaxRemovalKeys+1)
 		},
 		"key 2 of 2: the key has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[confirmOf](t, b)
@@ -232,7 +232,7 @@ func breakForgetting() map[string]breaks {
 		},
 		"the index of a key is 1024": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[confirmedOf](t, b)
-			m.Confirmed.Except = []uint32{core.MaxForgetKeys}
+			m.Confirmed.Except = []uint32{core.MaxRemovalKeys}
 		},
 		"the index 3 of a key follows 3": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[forgottenOf](t, b)
@@ -308,7 +308,7 @@ func breakGossip() map[string]breaks {
 }
 
 func TestMalformedIsRefused(t *testing.T) {
-	for _, group := range []map[string]breaks{breakEnvelopes(), breakData(), breakForwards(), breakForgetting(), breakGossip(), breakTrees(), breakGuarded()} {
+	for _, group := range []map[string]breaks{breakEnvelopes(), breakData(), breakForwards(), breakRemoval(), breakGossip(), breakTrees(), breakGuarded()} {
 		for want, breaks := range group {
 			t.Run(want, func(t *testing.T) {
 				b := good(t)

@@ -331,7 +331,7 @@ func genKeyDigests(t *rapid.T) (keys []core.KeyDigest) {
 
 // genExcept draws ascending indexes of keys.
 func genExcept(t *rapid.T) (except []uint32) {
-	for i := range uint32(core.MaxForgetKeys) {
+	for i := range uint32(core.MaxRemovalKeys) {
 		if i%127 == 126 && rapid.Bool().Draw(t, "except") {
 			except = append(except, i)
 		}

@@ -193,7 +193,7 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, e
 	if in == nil {
 		return nil, nil
 	}
-	kind, err := enum(int32(in.Kind), core.ForgetStep)
+	kind, err := enum(int32(in.Kind), core.DropReceiptStep)
 	switch {
 	case err != nil:
 		return nil, err

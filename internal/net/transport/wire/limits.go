@@ -67,7 +67,7 @@ const (
 	ringMemberBytes = 3 * 10
 	ownerBytes      = 2
 	flagBytes       = 2 // for a bool or a small enum
-	indexBytes      = 2 // for an index below core.MaxForgetKeys
+	indexBytes      = 2 // for an index below core.MaxRemovalKeys
 )
 
 // Size returns a close upper bound for the size of e in a message. Outboxes count this
@@ -157,7 +157,7 @@ func keyDigestsSize(keys []core.KeyDigest) int {
 	return size
 }
 
-// exceptSize returns the bound for a packed list of indexes below core.MaxForgetKeys.
+// exceptSize returns the bound for a packed list of indexes below core.MaxRemovalKeys.
 func exceptSize(except []uint32) int { return fieldBytes + indexBytes*len(except) }
 
 func stateSize(s core.GossipState) int {

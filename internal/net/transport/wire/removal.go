@@ -65,8 +65,8 @@ func forgotten(in *dynamov1.Forgotten) (core.Message, error) {
 }
 
 func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
-	if len(in) < 1 || len(in) > core.MaxForgetKeys {
-		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxForgetKeys)
+	if len(in) < 1 || len(in) > core.MaxRemovalKeys {
+		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxRemovalKeys)
 	}
 	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
 		key, err := core.ParseKey(k.Key)
@@ -81,8 +81,8 @@ func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
 func checkExcept(except []uint32) error {
 	for i, n := range except {
 		switch {
-		case n >= core.MaxForgetKeys:
-			return fmt.Errorf("the index of a key is %d; a round has at most %d keys", n, core.MaxForgetKeys)
+		case n >= core.MaxRemovalKeys:
+			return fmt.Errorf("the index of a key is %d; a round has at most %d keys", n, core.MaxRemovalKeys)
 		case i > 0 && except[i-1] >= n:
 			return fmt.Errorf("the index %d of a key follows %d; indexes must ascend", n, except[i-1])
 		}

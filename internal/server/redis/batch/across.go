@@ -19,10 +19,10 @@ type Across struct {
 	database uint8
 	keys     []core.Key // sorted
 
-	attempt *attempt        // nil: none is running
-	sent    []*core.Request // by the latest call of Next, without forget
-	used    []int           // the indexes of the keys that the latest attempt has used
-	forget  *core.Request   // drops the latest receipt; it waits for a step that does not need the last key
+	attempt     *attempt        // nil: none is running
+	sent        []*core.Request // by the latest call of Next, without forget
+	used        []int           // the indexes of the keys that the latest attempt has used
+	dropReceipt *core.Request   // drops the latest receipt; it waits for a step that does not need the last key
 }
 
 // NewAcross returns the queue of some guarded keys, which SortedKeys has returned.
@@ -42,8 +42,8 @@ func (q *Across) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
 		q.advance(clock)
 	}
 	requests, timeout := q.sent, q.limits.Timeout
-	if q.forget != nil && (q.attempt == nil || q.attempt.phase > running) {
-		requests, q.forget = append(requests, q.forget), nil
+	if q.dropReceipt != nil && (q.attempt == nil || q.attempt.phase > running) {
+		requests, q.dropReceipt = append(requests, q.dropReceipt), nil
 	}
 	if len(q.jobs) > 0 {
 		timeout = max(q.left(clock(), q.jobs[0]), q.limits.Timeout/lateShare)
@@ -113,7 +113,7 @@ func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
 	failure, failed := firstFailure(results)
 	if a.phase >= installing {
 		if a.phase == installing && (!failed || bug.On(bug.ReceiptDroppedEarly)) {
-			q.forget = a.request(a.last(), core.GuardedStep{Kind: core.ForgetStep})
+			q.dropReceipt = a.request(a.last(), core.GuardedStep{Kind: core.DropReceiptStep})
 		}
 		q.attempt = nil
 		return 0

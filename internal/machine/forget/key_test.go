@@ -1,8 +1,0 @@
-package forget
-
-import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
-)
-
-func newKey[T string | []byte](name T) core.Key { return coretest.Key(8, name) }

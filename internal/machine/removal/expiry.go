@@ -1,0 +1,182 @@
+package removal
+
+import (
+	"math"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Records is the due index of this shard, and the records in it. Package replica implements it.
+type Records interface {
+	// NextExpiry returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if
+	// none does.
+	NextExpiry() int64
+	// DropExpired drops the data of values that have ended until a time, up to the limit. It returns the
+	// bytes that it has read.
+	DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int)
+	// DropExpiredRows is DropExpired for rows only. done is false if it must be called again.
+	DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropExpiredRows.
+	IsNearlyFull() bool
+	EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
+	// adds them, up to the limit, and returns the bytes that it has read.
+	BuildsDue() bool
+	BuildDue(limit core.Limit, out *core.Out) (bytes int)
+	// BuildsRows and BuildRows are the same for the index of rows, after the disk has lost a part of it.
+	BuildsRows() bool
+	BuildRows(limit core.Limit, out *core.Out) (bytes int)
+}
+
+const (
+	// endedKeys and endedBytes limit one step. Client requests of the same shard wait until it ends.
+	endedKeys  = 32
+	endedBytes = 64 << 10
+
+	// After catchUpAfter, a step with credit has catchUpFactor times the size. It then drops more keys than a drain can write.
+	catchUpAfter  = 5 * time.Second
+	catchUpFactor = 16
+
+	// endedTogether is the span of time whose values are dropped together, so that one read of the index finds many of them.
+	endedTogether = 2 * time.Second
+
+	// rowsInterval is how often a node that is late drops the rows before the other keys, because watchers wait for that.
+	rowsInterval = time.Second
+
+	// endedPause is the time between two steps without credit. It becomes shorter the longer ago the next value has ended, and
+	// after endedLate there is none. So when many values end together, requests hardly notice it.
+	endedPause = 40 * time.Millisecond
+	endedLate  = 15 * time.Minute
+
+	// evictionPause is the time between two passes over the hidden data of a nearly full node.
+	evictionPause = 30 * time.Second
+
+	// clockPause is the time after which a node looks again whether it can trust its clock.
+	clockPause = 10 * time.Second
+
+	// longestWait limits the time until a node looks at its wall clock again, which may be set meanwhile.
+	longestWait = time.Minute
+)
+
+// Expiry drops the data of values that have ended, and completes the indexes. It works without messages:
+// each node does it for its own records. The versions stay, because they hide what they have replaced,
+// until a round removes them. A node whose clock may be wrong drops nothing.
+type Expiry struct {
+	records Records
+	budget  budget
+	clock   core.Clock
+	origin  time.Duration // the wall time at which Mono was 0
+	pause   time.Duration // Mono, before which nothing is done
+	rest    time.Duration // Mono, before which only a step with credit drops values
+	rowsAt  time.Duration // Mono, when rows go first again
+	evictAt time.Duration // Mono, when a nearly full node goes on dropping hidden data
+	latest  time.Duration // Mono, of the latest step
+}
+
+// NewExpiry returns an Expiry without a view, which does nothing.
+func NewExpiry(r Records, t *Tracker, pool *admission.SlotPool) *Expiry {
+	return &Expiry{records: r, budget: budget{pool: pool, credit: &t.expiryCredit}, pause: core.Never}
+}
+
+// SetView installs a new view.
+func (x *Expiry) SetView(now core.Now, v *core.View) {
+	x.clock, x.origin, x.pause = v.Clock, now.Wall-now.Mono, 0
+	x.releaseIfIdle(now) // the wall clock may have been set back, or space may have been freed
+}
+
+// Tick does the next step, if one is due.
+func (x *Expiry) Tick(now core.Now, out *core.Out) {
+	x.releaseIfIdle(now)
+	if now.Mono < x.due() || !x.budget.mayStep(now.Mono) {
+		return
+	}
+	x.origin, x.latest = now.Wall-now.Mono, now.Mono
+	limit := core.Limit{Keys: endedKeys, Bytes: endedBytes}
+	until := int64((now.Wall - keptFor()).Truncate(endedTogether))
+	switch {
+	case x.records.BuildsRows():
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
+	case x.records.BuildsDue():
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
+	case x.clock.At(now) != core.ClockRight:
+		x.pause = now.Mono + clockPause
+	case x.records.NextExpiry() <= until:
+		x.drop(now, until, limit, out)
+	case x.records.IsNearlyFull() && now.Mono >= x.evictAt:
+		cost, done := x.records.EvictHidden(until, limit, out)
+		x.budget.charge(now.Mono, admission.MessageCost+cost)
+		if done {
+			x.evictAt = now.Mono + evictionPause
+		}
+	}
+	x.releaseIfIdle(now)
+}
+
+// releaseIfIdle gives up the background slot unless a step is due. Other work may wait for that slot.
+func (x *Expiry) releaseIfIdle(now core.Now) {
+	if now.Mono < x.due() {
+		x.budget.release(now.Mono)
+	}
+}
+
+// drop drops the next values that have ended until a time.
+func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
+	late := min(time.Duration(until-x.records.NextExpiry()), endedLate)
+	if x.budget.onCredit && late >= catchUpAfter {
+		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
+	}
+	cost, rowsDone := 0, true
+	if late > endedTogether && now.Mono >= x.rowsAt {
+		if cost, rowsDone = x.records.DropExpiredRows(until, limit, out); rowsDone {
+			x.rowsAt = now.Mono + rowsInterval
+		}
+	}
+	if rowsDone {
+		cost += x.records.DropExpired(until, limit, out)
+		x.rest = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
+	}
+	x.budget.charge(now.Mono, admission.MessageCost+cost)
+}
+
+// keptFor returns how long the data is kept after the end of its value. This node's clock may be ahead by as
+// much (scenario dropped-too-early).
+func keptFor() time.Duration {
+	if bug.On(bug.DropAtEnd) {
+		return 0
+	}
+	return core.MaxClockError
+}
+
+// due returns when the next step is due.
+func (x *Expiry) due() time.Duration {
+	if x.records.BuildsRows() || x.records.BuildsDue() || x.pause == core.Never {
+		return x.pause
+	}
+	if x.records.IsNearlyFull() {
+		return min(max(x.pause, x.evictAt), x.dropDue())
+	}
+	return x.dropDue()
+}
+
+// dropDue returns when the next values are dropped.
+func (x *Expiry) dropDue() time.Duration {
+	end := x.records.NextExpiry()
+	if end == math.MaxInt64 {
+		return core.Never
+	}
+	wall := min(time.Duration(end), x.origin+x.latest+longestWait-keptFor())
+	at := max(x.pause, (wall+endedTogether-1).Truncate(endedTogether)+keptFor()-x.origin)
+	if x.budget.hasCredit() {
+		return at
+	}
+	return max(at, x.rest)
+}
+
+// Next returns when Tick is due, and false if it is not needed.
+func (x *Expiry) Next() (time.Duration, bool) {
+	at := x.due()
+	return x.budget.allowedAt(at), at != core.Never
+}

@@ -1,0 +1,169 @@
+package removal
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// maxRoundKeys limits the keys of a round. A search that finds more keys begins several rounds.
+	maxRoundKeys = core.MaxFilterBytes / filterBytesPerKey
+
+	// maxKeys limits the deleted and expired keys in all rounds that a shard leads. They take 64 MiB, and allow the shard to remove
+	// 20,000 keys a second. The other kinds of rounds take more memory for a key, also at the other owners.
+	maxKeys   = 8 << 20
+	maxLives  = 2 << 20
+	maxClocks = 256 << 10
+
+	// maxSearchesPerGap limits how many rounds overlap, because each of them makes writes a little slower.
+	maxSearchesPerGap = 14
+)
+
+// partition is a partition that this node owns.
+type partition struct {
+	number   ring.Partition
+	leads    bool          // this node runs its rounds
+	due      time.Duration // Mono, of the next search
+	rounds   peercall.Table[*round]
+	released map[uint64]bool // see releaseOf; nil: not read yet
+	delay    delay
+}
+
+// search looks for keys of a partition that are due and in no round. It reads only the due index.
+type search struct {
+	partition *partition
+	kind      core.RoundKind
+	cursor    cursor
+	keys      []uint64 // for the next round; see hashOf
+	spans     []span   // in which these keys were found
+	spansLeft int      // of the cursor, at the latest of these keys
+	began     bool     // the search has found work for a round
+}
+
+// planSearches lists the partitions that this node owns. Their first searches are spread over an interval.
+func (rm *Remover) planSearches(now core.Now) {
+	delays := make(map[ring.Partition]delay)
+	for _, p := range rm.partitions {
+		delays[p.number] = delay{overdueSince: p.delay.overdueSince}
+	}
+	rm.partitions, rm.search = nil, nil
+	l := rm.view.ReadLayout()
+	firstDatacentre := len(rm.view.OtherDatacentres) == 0 || rm.view.HomeID <= rm.view.OtherDatacentres[0].ID
+	for n := rm.config.Shard; l != nil && n < l.Partitions(); n += rm.config.Shards {
+		if p := ring.Partition(n); l.Owns(rm.config.Self, p) {
+			rm.partitions = append(rm.partitions, &partition{
+				number: p, leads: rm.layout != nil && firstDatacentre && l.Owners(p)[0] == rm.config.Self,
+				due: now.Mono + time.Duration(rm.rng.Int64N(int64(rm.config.Interval))), delay: delays[p],
+			})
+		}
+	}
+	slices.SortStableFunc(rm.partitions, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
+}
+
+// stepSearch does one step of the search of the next partition.
+func (rm *Remover) stepSearch(now core.Now, out *core.Out) {
+	p := rm.partitions[0]
+	if rm.search == nil {
+		rm.checkOverdue(now, p, out)
+		if !p.leads {
+			rm.endSearch(now, overdueInterval)
+			return
+		}
+		rm.search = &search{partition: p}
+	}
+	s := rm.search
+	for ; s.kind < core.RoundKinds; s.kind++ {
+		if s.cursor.isDone() { // the search for this kind begins
+			s.cursor = cursor{spans: rm.rulesOf(s.kind).dueSpans(now, p.number)}
+		}
+		rm.collectKeys(now, s, out)
+		if blocked := rm.beginRound(now, s, out); blocked {
+			rm.endSearch(now, 0)
+			return
+		}
+		if !s.cursor.isDone() {
+			return
+		}
+	}
+	if s.began {
+		rm.endSearch(now, rm.gap()/maxSearchesPerGap)
+		return
+	}
+	if len(p.rounds) == 0 {
+		rm.unblock(p)
+	}
+	rm.endSearch(now, 0)
+}
+
+// collectKeys adds the keys of the next entries to a search. At the limit of memory, it leaves the rest to a later search.
+func (rm *Remover) collectKeys(now core.Now, s *search, out *core.Out) {
+	if rm.keys[s.kind]+len(s.keys) >= rm.rulesOf(s.kind).limit() {
+		s.cursor = cursor{}
+	}
+	rm.read(now, &s.cursor, out)
+	for len(s.cursor.entries) > 0 && len(s.keys) < rm.roundKeys {
+		entry, key := s.cursor.take()
+		hash := rm.hashOf(key)
+		isTaken := func(r *round) bool { return r.kind == s.kind && r.covers(entry) && r.includes(key, hash) }
+		if slices.ContainsFunc(s.partition.rounds, isTaken) {
+			continue
+		}
+		if inNewSpan := len(s.keys) == 0 || s.spansLeft != len(s.cursor.spans); inNewSpan {
+			s.spans = append(s.spans, span{from: bytes.Clone(entry)})
+			s.spansLeft = len(s.cursor.spans)
+		}
+		last := &s.spans[len(s.spans)-1]
+		last.to = append(append(last.to[:0], entry...), 0) // just after the entry
+		s.keys = append(s.keys, hash)
+	}
+}
+
+// beginRound begins a round for the keys of a search, when these are complete. A round without keys can release former holders.
+// beginRound reports whether a member blocks the partition, so that a long backlog is not read in vain.
+func (rm *Remover) beginRound(now core.Now, s *search, out *core.Out) (blocked bool) {
+	p := s.partition
+	mayRelease := s.kind == core.RoundKeys && len(p.rounds) == 0 && rm.view.LimitsFallbacks()
+	if len(s.keys) == 0 && !mayRelease {
+		return false // without listing the participants, which may read the disk
+	}
+	r := &round{partition: p, kind: s.kind, keys: s.keys, spans: s.spans, participants: rm.participantsOf(p, out)}
+	if !r.hasWork() {
+		return false // it has no keys, and all former holders are released
+	}
+	for _, a := range r.participants {
+		if rm.sender.IsDown(a.node) && !bug.On(bug.ReapWithoutSilent) {
+			rm.block(now, p, a.node)
+			return true
+		}
+	}
+	if complete := s.cursor.isDone() || len(s.keys) == rm.roundKeys; complete {
+		s.keys, s.spans, s.began = nil, nil, true
+		rm.begin(now, r, out)
+	}
+	return false
+}
+
+// endSearch schedules the next search of the current partition, after Config.Interval or a longer pause.
+func (rm *Remover) endSearch(now core.Now, pause time.Duration) {
+	p, others := rm.partitions[0], rm.partitions[1:]
+	rm.search, p.due = nil, now.Mono+max(pause, rm.config.Interval)
+	rm.partitions = slices.Insert(others, sort.Search(len(others), func(i int) bool { return others[i].due > p.due }), p)
+}
+
+// hashOf returns the hash by which the leader remembers a key. Clients do not know its seed.
+func (rm *Remover) hashOf(key core.Key) uint64 {
+	var d xxhash.Digest
+	d.ResetWithSeed(rm.config.Seed)
+	_, _ = d.Write(key.Data()) // it never fails
+	return d.Sum64()
+}
