@@ -184,8 +184,8 @@ changes: ## let nodes come, go and fail with 200,000 keys under load, in 20 minu
 		-changes.keys 200000 -changes.rate 300 -changes.copy 8388608 -changes.ttl 7m
 
 .PHONY: expiry
-expiry: ## let a million values of 1 KiB end within a minute under load, in 20 minutes
-	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long ./test/cluster -run '^TestManyValuesEnd$$' \
+expiry: ## let a million values of 1 KiB expire within a minute under load, in 20 minutes
+	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long ./test/cluster -run '^TestManyValuesExpire$$' \
 		-expiry.keys 1000000 -expiry.over 1m -expiry.rate 500 -expiry.fill 4000
 
 .PHONY: churn

@@ -88,11 +88,11 @@ func setArguments(r *core.Request, q *calls.Request) (err error) {
 	switch q.Op {
 	case core.OpPut:
 		r.Value = q.Value
-		r.Options.Expires, err = q.Lifetime.End(time.Now())
+		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
 	case core.OpUpdate:
 		r.Update = new(q.Update)
 		r.Update.Detach() // the request may outlive its call
-		r.Options.Expires, err = q.Lifetime.End(time.Now())
+		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
 	case core.OpGetFields:
 		r.Options.Typed = true
 	case core.OpGetExpiry, core.OpGuardedGetExpiry:

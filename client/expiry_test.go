@@ -9,15 +9,15 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 )
 
-// TestEndsAreSent checks what a node gets for each option. Nodes that do not know the end of a value
+// TestExpiriesAreSent checks what a node gets for each option. Nodes that do not know the expiry of a value
 // must get no ordinary put, in which they would ignore it.
-func TestEndsAreSent(t *testing.T) {
+func TestExpiriesAreSent(t *testing.T) {
 	fakes, c := startFakes(t, patient(), succeeds)
 	at := time.Date(2100, 1, 31, 10, 0, 0, 7, time.FixedZone("", 3600))
 	for i, test := range []struct {
 		option client.Option
 		ttl    uint64
-		end    int64
+		expiry int64
 	}{
 		{client.WithTTL(30 * time.Minute), uint64(30 * time.Minute), 0},
 		{client.WithExpires(at), 0, at.UnixNano()},
@@ -29,17 +29,17 @@ func TestEndsAreSent(t *testing.T) {
 			t.Fatal(err)
 		}
 		asked := fakes[0].requests()[i]
-		put, ends := asked.GetPut(), test.ttl != 0 || test.end != 0
-		if ends {
+		put, expires := asked.GetPut(), test.ttl != 0 || test.expiry != 0
+		if expires {
 			put = asked.GetEndingPut()
 		}
-		if put == nil || put.Ttl != test.ttl || put.Expires != test.end || string(put.Value) != "v" {
+		if put == nil || put.Ttl != test.ttl || put.Expires != test.expiry || string(put.Value) != "v" {
 			t.Errorf("put %d is %v", i, asked)
 		}
 	}
 }
 
-func TestRefusedEnds(t *testing.T) {
+func TestRefusedExpiries(t *testing.T) {
 	fakes, c := startFakes(t, patient(), succeeds)
 	put := func(options ...client.Option) error {
 		_, err := c.Put(t.Context(), key, nil, nil, options...)
@@ -87,13 +87,13 @@ func TestOlderNodes(t *testing.T) {
 	}
 }
 
-// TestUpdatesEnd checks that each write of an update has its ttl, and that without one the new value
-// never ends.
-func TestUpdatesEnd(t *testing.T) {
+// TestUpdatesExpire checks that each write of an update has its ttl, and that without one the new value
+// never expires.
+func TestUpdatesExpire(t *testing.T) {
 	c := connect(t, nil, startCluster(t, 1, memoryConfig())...)
 	for _, test := range []struct {
 		options []client.Option
-		ends    bool
+		expires bool
 	}{{[]client.Option{client.WithTTL(time.Hour), client.Settle(client.Union(","))}, true}, {nil, false}} {
 		_, err := c.Update(t.Context(), "k", func([]client.Version) ([]byte, error) {
 			_, err := c.Put(t.Context(), "k", []byte("theirs"), nil) // a sibling, which Settle merges
@@ -107,7 +107,7 @@ func TestUpdatesEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, v := range r.Values {
-			if ends := !v.Expires.IsZero(); ends != test.ends || ends && (time.Until(v.Expires) > time.Hour || time.Until(v.Expires) < 50*time.Minute) {
+			if expires := !v.Expires.IsZero(); expires != test.expires || expires && (time.Until(v.Expires) > time.Hour || time.Until(v.Expires) < 50*time.Minute) {
 				t.Errorf("with %d options %q ends at %v", len(test.options), v.Data, v.Expires)
 			}
 		}

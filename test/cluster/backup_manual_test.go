@@ -135,7 +135,7 @@ func TestBackupManual(t *testing.T) {
 	load.end()
 }
 
-// fillAllKinds writes keys with siblings, binary names, empty values and ends, and returns them.
+// fillAllKinds writes keys with siblings, binary names, empty values and expiries, and returns them.
 func fillAllKinds(t *testing.T, nodes []*process) (keys []string) {
 	t.Helper()
 	const each16th = 16

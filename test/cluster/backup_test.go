@@ -21,11 +21,11 @@ import (
 
 // backupRecords returns keys of all kinds, as they are in a backup.
 func backupRecords() []backup.Record {
-	written, ends := time.Now().Add(-time.Hour).UnixNano(), time.Now().Add(time.Hour).UnixNano()
+	written, expires := time.Now().Add(-time.Hour).UnixNano(), time.Now().Add(time.Hour).UnixNano()
 	record := func(key string, values ...[]byte) backup.Record {
 		r := backup.Record{Key: core.NewKey(key), Digest: 1}
 		for i, data := range values {
-			r.Values = append(r.Values, backup.Value{Data: data, Timestamp: written + int64(i), Expires: ends * int64(i%2)})
+			r.Values = append(r.Values, backup.Value{Data: data, Timestamp: written + int64(i), Expires: expires * int64(i%2)})
 		}
 		return r
 	}
@@ -60,7 +60,7 @@ func (p *process) restoreRecords(records []backup.Record, query string) (done ba
 	return done
 }
 
-// read returns the values of a key, with the times of writing and of the end.
+// read returns the values of a key, with the times of writing and of the expiry.
 func (p *process) read(key string) (out []string) {
 	p.t.Helper()
 	a, err := p.do(http.MethodGet, "/v1/kv/"+url.PathEscape(key), nil)

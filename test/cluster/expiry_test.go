@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
-// TestManyValuesEnd is short by default. `make expiry` runs it with more keys.
+// TestManyValuesExpire is short by default. `make expiry` runs it with more keys.
 var (
 	expiryKeys = flag.Int("expiry.keys", 1000, "number of keys of 1 KiB that end together")
 	expiryOver = flag.Duration("expiry.over", time.Second, "time within which they end")
@@ -22,9 +22,9 @@ var (
 	expiryFill = flag.Int("expiry.fill", 1000, "keys a second that can be written for certain")
 )
 
-// TestManyValuesEnd lets many values end within a short time, beside a steady load. No request fails, all values
+// TestManyValuesExpire lets many values expire within a short time, beside a steady load. No request fails, all values
 // read as deleted, and the nodes drop their data. It prints the latencies, and when the space is free again.
-func TestManyValuesEnd(t *testing.T) {
+func TestManyValuesExpire(t *testing.T) {
 	t.Parallel()
 	nodes, _ := startMembers(t, 3)
 	c := newClient(t, nodes[0])
@@ -40,15 +40,15 @@ func TestManyValuesEnd(t *testing.T) {
 	first := time.Now().Add(time.Second * time.Duration(*expiryKeys / *expiryFill + 2))
 	began := time.Now()
 	eachBy(t, 128, *expiryKeys, func(i int) error {
-		ends := first.Add(*expiryOver * time.Duration(i) / time.Duration(*expiryKeys))
+		expires := first.Add(*expiryOver * time.Duration(i) / time.Duration(*expiryKeys))
 		start := i * 1021 % (len(values) - 1024)
 		for {
-			_, err := c.Put(t.Context(), fmt.Sprint("ends-", i), values[start:start+1024], nil, remote.WithExpires(ends))
+			_, err := c.Put(t.Context(), fmt.Sprint("ends-", i), values[start:start+1024], nil, remote.WithExpires(expires))
 			switch {
 			case errors.Is(err, remote.ErrOverloaded): // the nodes have the same machine, and get more than they can write
 				<-time.After(100 * time.Millisecond)
-			case errors.Is(err, remote.ErrInvalidRequest) && time.Now().After(ends): // the machine is slow
-				ends = time.Now().Add(time.Second)
+			case errors.Is(err, remote.ErrInvalidRequest) && time.Now().After(expires): // the machine is slow
+				expires = time.Now().Add(time.Second)
 			default:
 				return err
 			}

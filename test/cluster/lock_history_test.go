@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// lockTTL is the time after which a lock ends unless its holder releases it.
+	// lockTTL is the time after which a lock expires unless its holder releases it.
 	lockTTL = 500 * time.Millisecond
 	// lockClockError is how far the clock of the test and those of the nodes on this machine may drift apart in a TTL.
 	lockClockError = 10 * time.Millisecond
@@ -52,7 +52,7 @@ func (c lockCall) outcome() string {
 type lockTry struct {
 	name    string // the value that it puts, which no other try has
 	take    lockCall
-	release lockCall // zero if the holder has let the lock end by itself
+	release lockCall // zero if the holder has let the lock expire by itself
 	// holder and token are the value and the version of the lock: its own if the try has won. Otherwise they are what its
 	// caller has read afterwards, or zero.
 	holder string
@@ -67,13 +67,13 @@ func (a *lockTry) String() string {
 	return text + ")"
 }
 
-// earliestExpiry returns the time before which the TTL cannot end. It begins when a node gets the request.
+// earliestExpiry returns the time before which the TTL cannot expire. It begins when a node gets the request.
 func (a *lockTry) earliestExpiry() time.Duration { return a.take.start + lockTTL - lockClockError }
 
 // heldUntil returns the time before which a try that has won has certainly not given up the lock.
 func (a *lockTry) heldUntil() time.Duration {
 	switch a.release.result {
-	case writeWon: // so the lock had not ended
+	case writeWon: // so the lock had not expired
 		return a.release.start
 	case writeUnknown:
 		return min(a.release.start, a.earliestExpiry())

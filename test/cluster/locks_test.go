@@ -76,7 +76,7 @@ func (l *lockers) run(ctx context.Context, caller int) {
 	}
 }
 
-// try takes a lock, holds it for a moment and releases it. Some holders let it end instead, as if they had crashed.
+// try takes a lock, holds it for a moment and releases it. Some holders let it expire instead, as if they had crashed.
 func (l *lockers) try(ctx context.Context, lock *remote.Guarded, name string) *lockTry {
 	a := &lockTry{name: name}
 	a.take = l.call(func() (err error) {

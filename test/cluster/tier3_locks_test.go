@@ -67,7 +67,7 @@ func (m *isolated) cutUnderLockers(l *lockers, a, b, c int) {
 	l.awaitRecovery()
 }
 
-// expectNoHolder waits until all locks have ended and each caller could have tried twice more, and checks that no try that
+// expectNoHolder waits until all locks have expired and each caller could have tried twice more, and checks that no try that
 // has begun in this time has won.
 func (l *lockers) expectNoHolder(state string) {
 	l.t.Helper()

@@ -66,9 +66,9 @@ type item struct {
 type state struct {
 	exists bool
 	value  string
-	ttl    time.Duration // 0: the value never ends
-	// The value ends between these times.
-	ends, ended time.Time
+	ttl    time.Duration // 0: the value never expires
+	// The value expires between these times.
+	earliestExpiry, latestExpiry time.Time
 }
 
 // event is a line of a history.
@@ -82,7 +82,7 @@ type event struct {
 // was made meanwhile (docs/design.md, "Late and repeated writes").
 const changePause = 11 * time.Second
 
-// clockError allows for the difference between the clocks of the nodes, which end values, and the one
+// clockError allows for the difference between the clocks of the nodes, which expire values, and the one
 // that the test uses.
 const clockError = 100 * time.Millisecond
 
@@ -131,12 +131,12 @@ func (it *item) next(rng *rand.Rand, value string) (command, state) {
 func (it *item) changed(after state, outcome audit.Outcome, began, ended time.Time, what string) {
 	it.history = append(it.history, event{ended, what})
 	it.changeable = ended.Add(changePause)
-	after.ends, after.ended = began.Add(after.ttl-clockError), ended.Add(after.ttl+clockError)
+	after.earliestExpiry, after.latestExpiry = began.Add(after.ttl-clockError), ended.Add(after.ttl+clockError)
 	switch outcome {
 	case audit.Done:
 		it.states = []state{after}
 	case audit.Unknown:
-		after.ended = after.ended.Add(changePause) // it may be executed later
+		after.latestExpiry = after.latestExpiry.Add(changePause) // it may be executed later
 		it.states, it.retired = append(it.states, after), true
 	case audit.NotWritten:
 		it.changeable = began
@@ -160,13 +160,13 @@ func (it *item) check(c content, began, ended time.Time) string {
 	value, exists := c[it.field]
 	var allowed []string
 	for _, s := range it.states {
-		if s.exists && (s.ttl == 0 || began.Before(s.ended)) {
+		if s.exists && (s.ttl == 0 || began.Before(s.latestExpiry)) {
 			allowed = append(allowed, shown(s.value, true))
 			if exists && value == s.value {
 				return ""
 			}
 		}
-		if !s.exists || s.ttl > 0 && ended.After(s.ends) {
+		if !s.exists || s.ttl > 0 && ended.After(s.earliestExpiry) {
 			allowed = append(allowed, shown("", false))
 			if !exists {
 				return ""

@@ -265,7 +265,7 @@ func (u *upgrade) settle() {
 }
 
 // typedFormat is the format of messages since which nodes know counters, sets and maps. All releases with
-// it also know values that end, contexts that reads must cover, and clients of Redis.
+// it also know values that expire, contexts that reads must cover, and clients of Redis.
 const typedFormat = 6
 
 const (

@@ -11,7 +11,7 @@ import (
 )
 
 // missing describes the first difference that breaks clients, or returns an empty string. Objects
-// may have new fields, and copies of values that have ended lose their data; everything else must be equal.
+// may have new fields, and copies of values that have expired lose their data; everything else must be equal.
 func missing(older, newer json.RawMessage) string {
 	var a, b any
 	if err := json.Unmarshal(older, &a); err != nil {
@@ -24,8 +24,8 @@ func missing(older, newer json.RawMessage) string {
 }
 
 // missingValue is missing for two decoded values; where is their path in the response, or empty for all of it.
-// hasEnd says that older is in a list of versions of which one is an end, so that it may expire without a time of its own.
-func missingValue(where string, older, newer any, hasEnd bool) string {
+// hasExpiry says that older is in a list of versions of which one is an expiry, so that it may expire without a time of its own.
+func missingValue(where string, older, newer any, hasExpiry bool) string {
 	switch older := older.(type) {
 	case map[string]any:
 		fields, ok := newer.(map[string]any)
@@ -33,7 +33,7 @@ func missingValue(where string, older, newer any, hasEnd bool) string {
 			break
 		}
 		for name, value := range older {
-			if (name == "data" || name == "bytes") && (hasEnd || older["expires"] != nil) && (fields["is_dropped"] == true || fields["dropped"] == true) {
+			if (name == "data" || name == "bytes") && (hasExpiry || older["expires"] != nil) && (fields["is_dropped"] == true || fields["dropped"] == true) {
 				continue
 			}
 			if fault := missingValue(strings.TrimPrefix(where+"."+name, "."), value, fields[name], false); fault != "" {
@@ -46,9 +46,9 @@ func missingValue(where string, older, newer any, hasEnd bool) string {
 		if !ok || len(elements) != len(older) {
 			break
 		}
-		hasEnd := slices.ContainsFunc(older, isEnd)
+		hasExpiry := slices.ContainsFunc(older, isExpiry)
 		for i, value := range older {
-			if fault := missingValue(fmt.Sprintf("%s[%d]", where, i), value, elements[i], hasEnd); fault != "" {
+			if fault := missingValue(fmt.Sprintf("%s[%d]", where, i), value, elements[i], hasExpiry); fault != "" {
 				return fault
 			}
 		}
@@ -64,8 +64,8 @@ func missingValue(where string, older, newer any, hasEnd bool) string {
 	return fmt.Sprintf("%s was %s and is %s", where, text(older), text(newer))
 }
 
-// isEnd reports whether a decoded value is a version that says when a key expires.
-func isEnd(value any) bool {
+// isExpiry reports whether a decoded value is a version that says when a key expires.
+func isExpiry(value any) bool {
 	fields, _ := value.(map[string]any)
 	return fields["kind"] == "end" || fields["sets_end"] == true
 }

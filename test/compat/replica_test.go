@@ -23,8 +23,8 @@ func contentOf(replica json.RawMessage, typ string, at time.Time) (c released.Co
 		return c, false, err
 	}
 	c = released.Content{Type: typ, Values: [][]byte{}}
-	if ends := types.ExpiryOf(set, at.UnixNano()); ends != 0 {
-		c.Expires = timeText(ends)
+	if expires := types.ExpiryOf(set, at.UnixNano()); expires != 0 {
+		c.Expires = timeText(expires)
 	}
 	if typ == released.Value {
 		values, _ := types.AsValues(set, at.UnixNano())

@@ -13,28 +13,28 @@ import (
 	"github.com/dynamo-kv/dynamo"
 )
 
-// A value ends on all nodes at once. Then the key reads as deleted, and what the value replaced does not
+// A value expires on all nodes at once. Then the key reads as deleted, and what the value replaced does not
 // come back.
-func TestVirtualValuesEnd(t *testing.T) {
+func TestVirtualValuesExpire(t *testing.T) {
 	inLab(t, 3, 17, nil, func(t *testing.T, l *lab) {
 		seen := put(t, l.hosts[0].node, "k", "old", nil, dynamo.WithW(3))
 		put(t, l.hosts[1].node, "k", "new", seen, dynamo.WithTTL(20*time.Second))
-		end := time.Now().Add(20 * time.Second)
+		expires := time.Now().Add(20 * time.Second)
 		for _, h := range l.hosts {
 			r := get(t, h.node, "k")
 			wantValues(t, r, "new")
-			if at := r.Values[0].Expires; at.After(end) || end.Sub(at) > time.Second {
-				t.Errorf("%s: the value ends at %v; want %v", h.name, at, end)
+			if at := r.Values[0].Expires; at.After(expires) || expires.Sub(at) > time.Second {
+				t.Errorf("%s: the value ends at %v; want %v", h.name, at, expires)
 			}
 		}
-		l.pass(time.Until(end))
+		l.pass(time.Until(expires))
 		for _, h := range l.hosts {
 			r, err := h.node.Get(t.Context(), "k")
 			if !errors.Is(err, dynamo.ErrKeyNotFound) || len(r.Values) != 0 || r.Context.Token() == "" {
 				t.Errorf("%s: after the end: %+v, %v", h.name, r, err)
 			}
 		}
-		// The context covers the ended value. The next value never ends.
+		// The context covers the expired value. The next value never expires.
 		r, _ := l.hosts[2].node.Get(t.Context(), "k")
 		put(t, l.hosts[0].node, "k", "next", r.Context)
 		l.pass(time.Minute)
@@ -49,15 +49,15 @@ func TestVirtualValuesEnd(t *testing.T) {
 func TestExpiryOptions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
-	end := time.Now().Add(time.Hour).UTC()
-	put(t, n, "k", "v", nil, dynamo.WithExpires(end))
+	expires := time.Now().Add(time.Hour).UTC()
+	put(t, n, "k", "v", nil, dynamo.WithExpires(expires))
 	first := get(t, n, "k")
-	if at := first.Values[0].Expires; !at.Equal(end) {
-		t.Errorf("the value ends at %v; want %v", at, end)
+	if at := first.Values[0].Expires; !at.Equal(expires) {
+		t.Errorf("the value ends at %v; want %v", at, expires)
 	}
-	put(t, n, "k", "w", first.Context, dynamo.WithExpires(first.Values[0].Expires)) // keeps the end
-	if at := get(t, n, "k").Values[0].Expires; !at.Equal(end) {
-		t.Errorf("the next value ends at %v; want %v", at, end)
+	put(t, n, "k", "w", first.Context, dynamo.WithExpires(first.Values[0].Expires)) // keeps the expiry
+	if at := get(t, n, "k").Values[0].Expires; !at.Equal(expires) {
+		t.Errorf("the next value ends at %v; want %v", at, expires)
 	}
 	put(t, n, "k", "x", nil, dynamo.Overwrite(), dynamo.WithExpires(time.Time{}))
 	if at := get(t, n, "k").Values[0].Expires; !at.IsZero() {
@@ -65,7 +65,7 @@ func TestExpiryOptions(t *testing.T) {
 	}
 	for name, options := range map[string][]dynamo.Option{
 		"no ttl": {dynamo.WithTTL(0)}, "a negative ttl": {dynamo.WithTTL(-1)}, "a past time": {dynamo.WithExpires(time.Now().Add(-time.Second))},
-		"1970": {dynamo.WithExpires(time.Unix(0, 0))}, "2999": {dynamo.WithExpires(time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC))}, "both": {dynamo.WithTTL(1), dynamo.WithExpires(end)},
+		"1970": {dynamo.WithExpires(time.Unix(0, 0))}, "2999": {dynamo.WithExpires(time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC))}, "both": {dynamo.WithTTL(1), dynamo.WithExpires(expires)},
 	} {
 		_, err := n.Put(t.Context(), "k", nil, nil, options...)
 		if e, ok := errors.AsType[*dynamo.Error](err); !ok || !errors.Is(err, dynamo.ErrInvalidRequest) || e.Outcome != dynamo.NotWritten {

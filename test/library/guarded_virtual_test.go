@@ -36,7 +36,7 @@ func (l *lab) awaitGuarded(n *dynamo.Node, key string) {
 	l.await("a majority for "+key, func() bool { return !dynamo.IsTemporary(errorOf(n.Guarded(key).Get(l.t.Context()))) })
 }
 
-// A lock ends by itself. The next token is higher, also when the owners have had the time to remove the key.
+// A lock expires by itself. The next token is higher, also when the owners have had the time to remove the key.
 func TestVirtualTokensGrow(t *testing.T) {
 	long.Only(t)
 	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {

@@ -17,7 +17,7 @@ func TestGoRedis(t *testing.T) {
 	db := redis.NewClient(&redis.Options{Addr: startCluster(t)})
 	defer func() { _ = db.Close() }()
 
-	// Strings, which may end after some time
+	// Strings, which may expire after some time
 	check(t, "OK")(db.Set(ctx, "greeting", "hello", time.Minute).Result())
 	check(t, "hello")(db.Get(ctx, "greeting").Result())
 	if ttl := db.TTL(ctx, "greeting").Val(); ttl <= 0 || ttl > time.Minute {

@@ -54,7 +54,7 @@ func (c *Clients) Add(state *tls.ConnectionState, from net.Addr) (release func()
 	if nodes, _ := nodesIn(leaf); nodes != nil || isShortLived(leaf) { // an error means that it names no node
 		return func() {}
 	}
-	cert := nodestatus.ClientCertificate{Name: fmt.Sprintf("%.*s", maxNameRunes, nameIn(leaf)), Until: endOfChains(state.VerifiedChains).UTC()}
+	cert := nodestatus.ClientCertificate{Name: fmt.Sprintf("%.*s", maxNameRunes, nameIn(leaf)), Until: expiryOfChains(state.VerifiedChains).UTC()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {

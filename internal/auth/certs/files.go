@@ -203,18 +203,18 @@ func endOf(c *tls.Config) time.Time {
 	if chains == nil {
 		return leaf.NotAfter // only others know its authority
 	}
-	return endOfChains(chains)
+	return expiryOfChains(chains)
 }
 
-// endOfChains returns the time from which each of these chains has an expired certificate.
-func endOfChains(chains [][]*x509.Certificate) (end time.Time) {
+// expiryOfChains returns the time from which each of these chains has an expired certificate.
+func expiryOfChains(chains [][]*x509.Certificate) (expiry time.Time) {
 	for _, one := range chains {
 		first := slices.MinFunc(one, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
-		if first.After(end) {
-			end = first
+		if first.After(expiry) {
+			expiry = first
 		}
 	}
-	return end
+	return expiry
 }
 
 // checkNow returns an error if the certificate is not valid at this time.

@@ -40,7 +40,7 @@
 //
 //   - The engines lss and badger get half of the rate while they merge or collect garbage, because
 //     a store that merges too slowly fills its disk.
-//   - Pebble gets half of the rate to give back the space of deleted and ended values. Its other
+//   - Pebble gets half of the rate to give back the space of deleted and expired values. Its other
 //     compactions need no slots and have no rate, because a compaction that waits blocks writes. While
 //     slots are taken away, only one runs at a time.
 //   - Gossip needs no slot. A busy node would look dead, and its requests would move to other busy

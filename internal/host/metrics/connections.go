@@ -12,9 +12,9 @@ type Connections struct {
 }
 
 func connectionFamilies(r *Reading) []family {
-	var firstClientEnd time.Time
+	var firstClientExpiry time.Time
 	if len(r.ClientCertificates) > 0 {
-		firstClientEnd = r.ClientCertificates[0].Until
+		firstClientExpiry = r.ClientCertificates[0].Until
 	}
 	return []family{
 		gauge("client_connections", r.Connections.Open, "Open client connections, over HTTP and gRPC."),
@@ -22,7 +22,7 @@ func connectionFamilies(r *Reading) []family {
 		counter("client_connections_closed_total", r.Connections.Closed, "Idle client connections that were closed at the connection limit, so that new ones could be accepted."),
 		gauge("last_plain_connection_time_seconds", unix(r.Connections.LastPlain), "When a client or a peer last had an open connection without TLS, in seconds since 1970; 0 means never."),
 		gauge("certificate_end_time_seconds", unix(r.TLS.Until), "When others stop accepting the certificate of this node, in seconds since 1970; 0 means that there is none."),
-		gauge("client_certificate_end_time_seconds", unix(firstClientEnd), "Earliest expiry of the certificates that clients of this node use, in seconds since 1970; 0 means that there are none. The command dynamo status names those that expire soon."),
+		gauge("client_certificate_end_time_seconds", unix(firstClientExpiry), "Earliest expiry of the certificates that clients of this node use, in seconds since 1970; 0 means that there are none. The command dynamo status names those that expire soon."),
 		gauge("certificate_files_unusable", boolValue(r.TLS.Fault != ""), "1 if certificate files have changed and cannot be used, so that the node keeps its certificate, otherwise 0."),
 		gauge("users_file_unusable", boolValue(r.UsersUnusable), "1 if the file of users cannot be read or is wrong, so that the node keeps the users that it had, otherwise 0."),
 		counter("wrong_secrets_total", r.Users.Wrong, "Requests of clients that were refused because the name or the secret of the user is wrong."),

@@ -600,8 +600,8 @@ func (w *watched) evictions() {
 
 // removal deletes keys, writes a long clock, and cancels a removal round.
 func (w *watched) removal() {
-	ends := time.Now().Add(time.Minute).UnixNano()
-	w.want(core.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: ends, W: 3}, usual))
+	expires := time.Now().Add(time.Minute).UnixNano()
+	w.want(core.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: expires, W: 3}, usual))
 	w.grows(3*keys, "dynamo_tombstones_reaped_total{}", func() {
 		w.grows(1, "dynamo_clock_entries_pruned_total{}", func() {
 			w.grows(keys, "dynamo_requests_total{op=delete,status=ok}", w.deletes)

@@ -17,7 +17,7 @@ import (
 )
 
 // A running node logs once that its certificate has ended, and once that it is renewed.
-func TestEndOfCertificateIsLogged(t *testing.T) {
+func TestExpiryOfCertificateIsLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		a := tlstest.NewAuthority(t)

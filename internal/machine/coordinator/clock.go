@@ -9,7 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// compareWithin is for how long a node does not act on ends after its start, or after its clock was set, unless it has
+// compareWithin is for how long a node does not act on expiries after its start, or after its clock was set, unless it has
 // compared its clock. After that it has reached nobody, and must stay writable.
 const compareWithin = 10 * time.Second
 
@@ -27,7 +27,7 @@ type ownClock struct {
 	origin time.Duration
 }
 
-// clockCode returns why this node must not act on ends, or CodeOK.
+// clockCode returns why this node must not act on expiries, or CodeOK.
 func (c *Coordinator) clockCode(now core.Now) core.Code {
 	state := c.view.Clock.At(now)
 	if state != core.ClockUnknown {
@@ -53,8 +53,8 @@ func (c *Coordinator) writeClockCode(now core.Now, q *core.Request) core.Code {
 	return c.clockCode(now)
 }
 
-// commonWall returns the wall time of most members. Changes get this time, because a count that seems older than an end
-// ends with it. For the same reason, both halves of a tie take the later time.
+// commonWall returns the wall time of most members. Changes get this time, because a count that seems older than an expiry
+// expires with it. For the same reason, both halves of a tie take the later time.
 func (c *Coordinator) commonWall(now core.Now) time.Duration {
 	if tie := c.view.Clock.TieAt(now); !tie.IsZero() {
 		return tie.Later
@@ -66,8 +66,8 @@ func (c *Coordinator) commonWall(now core.Now) time.Duration {
 }
 
 // readClockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
-// others disagree about whether something has ended. The client would replace a value that it was not shown, or write
-// one again that has ended.
+// others disagree about whether something has expired. The client would replace a value that it was not shown, or write
+// one again that has expired.
 func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
 	code := c.clockCode(now)
 	if c.view.Clock.TieAt(now).AgreesOn(found) {
@@ -106,7 +106,7 @@ func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 }
 
 // submitCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
-// set meanwhile, because the comparison says nothing about the time from which their ends were computed.
+// set meanwhile, because the comparison says nothing about the time from which their expiries were computed.
 func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
 	if c.clockCode(now) == core.CodeNotReady {
 		return

@@ -16,10 +16,10 @@ func (b *bench) clockView(clock core.ClockState) {
 	b.setView(&v)
 }
 
-// answerReads answers all reads with the number 100, which ends at a time. 0 means never.
-func (b *bench) answerReads(ends time.Duration) {
+// answerReads answers all reads with the number 100, which expires at a time. 0 means never.
+func (b *bench) answerReads(expires time.Duration) {
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
-	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("100"), Expires: int64(ends)})
+	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("100"), Expires: int64(expires)})
 	for _, n := range b.targets() {
 		b.answer(b.take(n), &core.ReadReply{Set: set})
 	}
@@ -37,7 +37,7 @@ func TestUncomparedClock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, "a", 3)
 			b.clockView(core.ClockUnknown)
-			b.submit(b.ending())
+			b.submit(b.expiring())
 			if c.then(b); c.want == core.CodeOK {
 				b.take("b")
 			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {
@@ -47,13 +47,13 @@ func TestUncomparedClock(t *testing.T) {
 	}
 }
 
-// Only keys with an end need the clock. A node that cannot compare it accepts all writes after some time.
+// Only keys with an expiry need the clock. A node that cannot compare it accepts all writes after some time.
 func TestChangesAndTheClock(t *testing.T) {
 	for name, c := range map[string]struct {
-		clock core.ClockState
-		after time.Duration
-		ends  bool
-		want  core.Code // CodeOK: the write is sent to the others
+		clock   core.ClockState
+		after   time.Duration
+		expires bool
+		want    core.Code // CodeOK: the write is sent to the others
 	}{
 		"wrong, without an end":   {core.ClockWrong, 0, false, core.CodeOK},
 		"wrong for long":          {core.ClockWrong, compareWithin, true, core.CodeWrongClock},
@@ -66,11 +66,11 @@ func TestChangesAndTheClock(t *testing.T) {
 			b.clockView(c.clock)
 			b.pass(c.after)
 			b.submit(b.increment())
-			var ends time.Duration
-			if c.ends {
-				ends = b.now.Wall + time.Minute
+			var expires time.Duration
+			if c.expires {
+				expires = b.now.Wall + time.Minute
 			}
-			if b.answerReads(ends); c.want == core.CodeOK {
+			if b.answerReads(expires); c.want == core.CodeOK {
 				b.take("b")
 			} else if r := b.result(); r.Code != c.want {
 				t.Errorf("%+v", r)
@@ -89,18 +89,18 @@ func TestWrongClockDecidesNothing(t *testing.T) {
 	if r := b.result(); r.Code != core.CodeWrongClock {
 		t.Errorf("a delete because a time has passed: %+v", r)
 	}
-	for ends, want := range map[time.Duration]core.Code{0: core.CodeOK, b.now.Wall - time.Minute: core.CodeWrongClock} {
+	for expires, want := range map[time.Duration]core.Code{0: core.CodeOK, b.now.Wall - time.Minute: core.CodeWrongClock} {
 		b := newBench(t, "a", 3)
 		b.clockView(core.ClockWrong)
 		b.get(b.key(true), core.Options{ByClock: true})
-		b.answerReads(ends)
+		b.answerReads(expires)
 		if r := b.result(); r.Code != want {
-			t.Errorf("a get of a key that ends at %v: %+v", ends, r)
+			t.Errorf("a get of a key that ends at %v: %+v", expires, r)
 		}
 	}
 }
 
-// A count with the time of a clock that is behind would end with a value that has ended long ago.
+// A count with the time of a clock that is behind would expire with a value that has expired long ago.
 func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockWrong)

@@ -9,7 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// expiryView installs a view in which all members know values that end, and the clock is right.
+// expiryView installs a view in which all members know values that expire, and the clock is right.
 func (b *bench) expiryView() {
 	v := *b.Coordinator.view
 	v.Agreed, v.Peers = core.FormatExpiry, nil
@@ -17,8 +17,8 @@ func (b *bench) expiryView() {
 	b.setView(&v)
 }
 
-// ending returns a put that expires in a minute.
-func (b *bench) ending() core.Request {
+// expiring returns a put that expires in a minute.
+func (b *bench) expiring() core.Request {
 	r := b.put(true)
 	r.Options.Expires = int64(b.now.Wall + time.Minute)
 	return r
@@ -26,14 +26,14 @@ func (b *bench) ending() core.Request {
 
 func TestExpiryNeedsAllMembers(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(b.ending())
+	b.submit(b.expiring())
 	if r := b.result(); r.Code != core.CodeUnsupported || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
 		t.Errorf("with an older member: %+v", r)
 	}
 	v := *b.Coordinator.view
 	v.Possible, v.Peers = core.FormatExpiry, nil
 	b.setView(&v)
-	b.submit(b.ending())
+	b.submit(b.expiring())
 	if b.silent(); b.NeedsFormat() == 0 || len(b.sent) > 0 {
 		t.Error("the write does not wait until the members agree")
 	}
@@ -46,7 +46,7 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 	for format, want := range map[core.Format]core.Code{core.FormatReleased: core.CodeUnsupported, core.FormatExpiry: core.CodeTimeout} {
 		v.Format = format
 		b.setView(&v)
-		b.submit(b.ending())
+		b.submit(b.expiring())
 		b.pass(5 * time.Second)
 		if r := b.result(); r.Code != want || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
 			t.Errorf("without an agreement in time, and with the format %d: %+v", format, r)
@@ -54,11 +54,11 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 	}
 }
 
-// A get shows a value until it ends, and then a context that covers it.
-func TestGetAfterTheEnd(t *testing.T) {
+// A get shows a value until it expires, and then a context that covers it.
+func TestGetAfterTheExpiry(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.expiryView()
-	put := b.ending()
+	put := b.expiring()
 	b.submit(put)
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})

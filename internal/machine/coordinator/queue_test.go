@@ -162,7 +162,7 @@ func TestWrongClockIsRefusedBeforeTheWait(t *testing.T) {
 	b := newQueueBench(t, 1)
 	b.submitPut(1, 2*time.Second)
 	b.clockView(core.ClockWrong)
-	b.submit(b.ending())
+	b.submit(b.expiring())
 	if r := b.result(); r.Code != core.CodeWrongClock || b.Waiting() != 0 {
 		t.Errorf("%+v", r)
 	}

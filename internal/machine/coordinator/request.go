@@ -162,7 +162,7 @@ func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
 }
 
 // mustRead reports whether a write fails unless it has read a quorum. Other owners may have acknowledged what this one
-// misses. The answer depends on that, or it would be visible again after the delete or the end of the value.
+// misses. The answer depends on that, or it would be visible again after the delete or the expiry of the value.
 func (r *request) mustRead() bool {
 	o := &r.Options
 	return r.Op == core.OpUpdate || o.Overwrite && (r.Op == core.OpDelete || o.Previous || o.Expires != 0 && !bug.On(bug.OverwriteUnread))

@@ -68,7 +68,7 @@ func (c *standbyCheck) question() (id.Node, *core.Follow) {
 		return source.Node, m
 	}
 	m.Continues, m.After, m.Reached = !c.isNew, s.Arrival, s.Reached
-	m.Root, m.NextEnd = c.cursor.answer.Root, c.cursor.answer.NextEnd
+	m.Root, m.NextExpiry = c.cursor.answer.Root, c.cursor.answer.NextExpiry
 	if !c.cursor.surveys {
 		m.Survey = core.NoSurvey
 	}

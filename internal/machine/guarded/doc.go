@@ -19,7 +19,7 @@
 //	page.go         a part of a partition from several owners, for lists and for the next two
 //	copy.go         a new owner copies its partitions
 //	catchup.go      an owner gets the writes that it has missed
-//	sweep.go        ended values and unneeded records are removed
+//	sweep.go        expired values and unneeded records are removed
 //
 // # Decisions
 //

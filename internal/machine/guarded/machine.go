@@ -333,7 +333,7 @@ func (m *Machine) hasDisk(d decision.Disk) bool {
 	return m.isMember(d.Node) && d.Instance != 0 && (peer.Acceptor == 0 || peer.Acceptor == d.Instance)
 }
 
-// clockCode returns why this node must not act on ends, or CodeOK.
+// clockCode returns why this node must not act on expiries, or CodeOK.
 func (m *Machine) clockCode(now core.Now) core.Code {
 	switch m.view.Clock.At(now) {
 	case core.ClockWrong:

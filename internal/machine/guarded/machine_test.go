@@ -105,7 +105,7 @@ func TestOutcomeOfATimeout(t *testing.T) {
 	}
 }
 
-func TestEndedKeyIsErasedAndVersionsGoOn(t *testing.T) {
+func TestExpiredKeyIsErasedAndVersionsGoOn(t *testing.T) {
 	c := newCluster(t, "abc")
 	x := value("x")
 	x.Expires = int64(c.Now + 5*time.Second)

@@ -43,7 +43,7 @@ type request struct {
 	partition ring.Partition
 	serial    uint64        // of a write that must not be executed twice; of its first try if it only sets the expiry
 	try       uint64        // how often a write that only sets the expiry has lost
-	clock     time.Duration // the wall time at which Mono was 0, when its end was computed
+	clock     time.Duration // the wall time at which Mono was 0, when its expiry was computed
 	began     time.Duration // Mono
 
 	asked   []id.Node // since the latest pause; the last one has not answered yet
@@ -211,7 +211,7 @@ func (r *request) obstacle(now core.Now) core.Code {
 		return core.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK
-	case (now.Wall - now.Mono - r.clock).Abs() > core.NormalClockError: // the end was computed by another clock
+	case (now.Wall - now.Mono - r.clock).Abs() > core.NormalClockError: // the expiry was computed by another clock
 		return core.CodeWrongClock
 	}
 	return r.m.clockCode(now)

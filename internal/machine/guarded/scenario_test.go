@@ -31,7 +31,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "guarded-repeat", Bug: bug.GuardedRepeat, Run: repeatedCreate},
 		{Name: "guarded-loss-unstored", Bug: bug.GuardedLossUnstored, Run: lateAfterLoss},
 		{Name: "guarded-read-undecided", Bug: bug.GuardedReadUndecided, Run: readUndecided},
-		{Name: "guarded-end-unstored", Bug: bug.GuardedEndUnstored, Run: endUnstored},
+		{Name: "guarded-end-unstored", Bug: bug.GuardedEndUnstored, Run: expiryUnstored},
 		{Name: "guarded-wrong-clock", Bug: bug.GuardedWrongClock, Run: wrongClock},
 		{Name: "guarded-wall-ttl", Bug: bug.GuardedWallTTL, Run: wallTTL},
 		{Name: "guarded-one-age", Bug: bug.GuardedOneAge, Run: oneAge},
@@ -286,16 +286,16 @@ func readUndecided(t *testing.T) string {
 	return c.mustRead("bc", first)
 }
 
-// setEnding writes x with an end in three seconds.
-func (c *cluster) setEnding() {
+// setExpiring writes x with an expiry in three seconds.
+func (c *cluster) setExpiring() {
 	x := value("x")
 	x.Expires = int64(c.Now + 3*time.Second)
 	c.set("abc", x)
 }
 
-func endUnstored(t *testing.T) string {
+func expiryUnstored(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setEnding()
+	c.setExpiring()
 	c.nodes["a"].skew = 5 * time.Second
 	if got := c.read("ab"); got != missing {
 		t.Fatalf("a reads %s after the end", got)
@@ -305,7 +305,7 @@ func endUnstored(t *testing.T) string {
 
 func wrongClock(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setEnding()
+	c.setExpiring()
 	c.nodes["a"].skew = time.Hour
 	c.setView("a", func(v *core.View) { v.Clock = core.Clock{State: core.ClockWrong, Origin: time.Hour} })
 	c.read("ab")

@@ -168,7 +168,7 @@ const (
 )
 
 // encode returns the state for messages and records: the format, from formatAges on the TTL and the version that began it, the
-// type, version and end of the value, the senders with their outcomes, with formatTransactions what appendTransactions adds, and
+// type, version and expiry of the value, the senders with their outcomes, with formatTransactions what appendTransactions adds, and
 // the data. Numbers are unsigned varints, and lists follow their length.
 func (s *state) encode() []byte {
 	b := make([]byte, 0, 64*(1+len(s.senders))+len(s.value.Data))

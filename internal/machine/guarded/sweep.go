@@ -35,7 +35,7 @@ const (
 )
 
 // sweeper reads all records of the shard, again and again. It removes those that are void. For a key that does not exist or
-// has ended it starts a round, after which the owners erase it. It also ends the holds and receipts that transactions have left.
+// has expired it starts a round, after which the owners erase it. It also ends the holds and receipts that transactions have left.
 type sweeper struct {
 	position
 	m           *Machine

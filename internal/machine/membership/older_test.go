@@ -444,7 +444,7 @@ func agreeWithoutDead(t *testing.T) string {
 	return ""
 }
 
-// olderReturns plays the scenario older-returns: all members read values that end. n3 was down, and returns with
+// olderReturns plays the scenario older-returns: all members read values that expire. n3 was down, and returns with
 // an older program.
 func olderReturns(t *testing.T) string {
 	t.Helper()

@@ -77,7 +77,7 @@ func (rm *Remover) checkOverdue(now core.Now, p *partition, out *core.Out) {
 	}
 	usual := rm.config.Interval + 2*rm.gap() + overdueMargin
 	since := min(
-		rm.overdueSince(now, p.number, core.DueEnded, usual, out),
+		rm.overdueSince(now, p.number, core.DueExpired, usual, out),
 		rm.overdueSince(now, p.number, core.DueDeleted, usual+rm.config.TTL-rm.gap(), out),
 	)
 	before := p.delay

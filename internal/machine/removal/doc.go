@@ -31,11 +31,11 @@
 // A waiting key takes 8 bytes at the leader and 2 to 4 bytes at each owner. Rounds and Expiry run
 // at the background rate, and faster if writes have paid for it (budget.go).
 //
-// A round begins so late that a tombstone stays for Config.TTL. A key that has ended need not wait
+// A round begins so late that a tombstone stays for Config.TTL. A key that has expired need not wait
 // for that. A node drops and removes nothing while its wall clock may be wrong. No round runs during
 // a layout change, or before the members have agreed on core.FormatRounds.
 //
-// The due index has an entry for each record that ends or can be removed at some time. So a search
+// The due index has an entry for each record that expires or can be removed at some time. So a search
 // costs as much as there is to do, however many keys are stored. If an earlier release has used the
 // disk, the node reads all records once, in the background, and adds the missing entries.
 //

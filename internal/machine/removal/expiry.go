@@ -11,10 +11,10 @@ import (
 
 // Records is the due index of this shard, and the records in it. Package replica implements it.
 type Records interface {
-	// NextExpiry returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if
+	// NextExpiry returns the time at which the next value expires, in Unix nanoseconds, or math.MaxInt64 if
 	// none does.
 	NextExpiry() int64
-	// DropExpired drops the data of values that have ended until a time, up to the limit. It returns the
+	// DropExpired drops the data of values that have expired until a time, up to the limit. It returns the
 	// bytes that it has read.
 	DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int)
 	// DropExpiredRows is DropExpired for rows only. done is false if it must be called again.
@@ -32,24 +32,24 @@ type Records interface {
 }
 
 const (
-	// endedKeys and endedBytes limit one step. Client requests of the same shard wait until it ends.
-	endedKeys  = 32
-	endedBytes = 64 << 10
+	// dropKeys and dropBytes limit one step. Client requests of the same shard wait until it ends.
+	dropKeys  = 32
+	dropBytes = 64 << 10
 
 	// After catchUpAfter, a step with credit has catchUpFactor times the size. It then drops more keys than a drain can write.
 	catchUpAfter  = 5 * time.Second
 	catchUpFactor = 16
 
-	// endedTogether is the span of time whose values are dropped together, so that one read of the index finds many of them.
-	endedTogether = 2 * time.Second
+	// dropSpan is the span of time whose values are dropped together, so that one read of the index finds many of them.
+	dropSpan = 2 * time.Second
 
 	// rowsInterval is how often a node that is late drops the rows before the other keys, because watchers wait for that.
 	rowsInterval = time.Second
 
-	// endedPause is the time between two steps without credit. It becomes shorter the longer ago the next value has ended, and
-	// after endedLate there is none. So when many values end together, requests hardly notice it.
-	endedPause = 40 * time.Millisecond
-	endedLate  = 15 * time.Minute
+	// dropPause is the time between two steps without credit. It becomes shorter the longer ago the next value has expired, and
+	// after dropOverdue there is none. So when many values expire together, requests hardly notice it.
+	dropPause   = 40 * time.Millisecond
+	dropOverdue = 15 * time.Minute
 
 	// evictionPause is the time between two passes over the hidden data of a nearly full node.
 	evictionPause = 30 * time.Second
@@ -61,7 +61,7 @@ const (
 	longestWait = time.Minute
 )
 
-// Expiry drops the data of values that have ended, and completes the indexes. It works without messages:
+// Expiry drops the data of values that have expired, and completes the indexes. It works without messages:
 // each node does it for its own records. The versions stay, because they hide what they have replaced,
 // until a round removes them. A node whose clock may be wrong drops nothing.
 type Expiry struct {
@@ -94,8 +94,8 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		return
 	}
 	x.origin, x.latest = now.Wall-now.Mono, now.Mono
-	limit := core.Limit{Keys: endedKeys, Bytes: endedBytes}
-	until := int64((now.Wall - keptFor()).Truncate(endedTogether))
+	limit := core.Limit{Keys: dropKeys, Bytes: dropBytes}
+	until := int64((now.Wall - keptFor()).Truncate(dropSpan))
 	switch {
 	case x.records.BuildsRows():
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
@@ -122,26 +122,26 @@ func (x *Expiry) releaseIfIdle(now core.Now) {
 	}
 }
 
-// drop drops the next values that have ended until a time.
+// drop drops the next values that have expired until a time.
 func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
-	late := min(time.Duration(until-x.records.NextExpiry()), endedLate)
+	late := min(time.Duration(until-x.records.NextExpiry()), dropOverdue)
 	if x.budget.onCredit && late >= catchUpAfter {
 		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
 	}
 	cost, rowsDone := 0, true
-	if late > endedTogether && now.Mono >= x.rowsAt {
+	if late > dropSpan && now.Mono >= x.rowsAt {
 		if cost, rowsDone = x.records.DropExpiredRows(until, limit, out); rowsDone {
 			x.rowsAt = now.Mono + rowsInterval
 		}
 	}
 	if rowsDone {
 		cost += x.records.DropExpired(until, limit, out)
-		x.rest = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
+		x.rest = now.Mono + time.Duration(float64(dropPause)*(1-float64(late)/float64(dropOverdue)))
 	}
 	x.budget.charge(now.Mono, admission.MessageCost+cost)
 }
 
-// keptFor returns how long the data is kept after the end of its value. This node's clock may be ahead by as
+// keptFor returns how long the data is kept after the expiry of its value. This node's clock may be ahead by as
 // much (scenario dropped-too-early).
 func keptFor() time.Duration {
 	if bug.On(bug.DropAtEnd) {
@@ -163,12 +163,12 @@ func (x *Expiry) due() time.Duration {
 
 // dropDue returns when the next values are dropped.
 func (x *Expiry) dropDue() time.Duration {
-	end := x.records.NextExpiry()
-	if end == math.MaxInt64 {
+	expiry := x.records.NextExpiry()
+	if expiry == math.MaxInt64 {
 		return core.Never
 	}
-	wall := min(time.Duration(end), x.origin+x.latest+longestWait-keptFor())
-	at := max(x.pause, (wall+endedTogether-1).Truncate(endedTogether)+keptFor()-x.origin)
+	wall := min(time.Duration(expiry), x.origin+x.latest+longestWait-keptFor())
+	at := max(x.pause, (wall+dropSpan-1).Truncate(dropSpan)+keptFor()-x.origin)
 	if x.budget.hasCredit() {
 		return at
 	}

@@ -12,31 +12,31 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// endedScenarios are the counterexamples about clocks (internal/machine/replica/README.md, "Rules for values that expire").
-func endedScenarios() []coretest.Scenario {
+// expiryScenarios are the counterexamples about clocks (internal/machine/replica/README.md, "Rules for values that expire").
+func expiryScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "ended-by-one-clock", Bug: bug.ForgetByOneClock, Run: endedByOneClock},
+		{Name: "expired-by-one-clock", Bug: bug.ForgetByOneClock, Run: expiredByOneClock},
 		{Name: "dropped-too-early", Bug: bug.DropAtEnd, Run: droppedTooEarly},
 	}
 }
 
-func TestEndedScenarios(t *testing.T) { coretest.RunScenarios(t, endedScenarios()) }
+func TestExpiryScenarios(t *testing.T) { coretest.RunScenarios(t, expiryScenarios()) }
 
-// ending returns a set with a value that ends after some time.
-func (c *cluster) ending(n int, after time.Duration) version.Siblings {
+// expiring returns a set with a value that expires after some time.
+func (c *cluster) expiring(n int, after time.Duration) version.Siblings {
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor(1), version.Write{
 		ID: version.WriteID{byte(n + 1), byte(n >> 8), byte(n >> 16)}, Data: []byte("v"), Expires: int64(c.Time().Wall + after),
 	})
 	return set
 }
 
-// endedByOneClock: the clock of the first owner is hours ahead, and nobody has noticed it.
-func endedByOneClock(t *testing.T) string {
+// expiredByOneClock: the clock of the first owner is hours ahead, and nobody has noticed it.
+func expiredByOneClock(t *testing.T) string {
 	t.Helper()
 	c := newCluster(t)
 	c.owners[0].skew = 3 * time.Hour
 	c.view()
-	c.store(c.ending(0, 2*time.Hour), c.owners...)
+	c.store(c.expiring(0, 2*time.Hour), c.owners...)
 	c.run(2 * removalTime)
 	if len(c.read(c.owners[0]).Live()) > 0 {
 		t.Fatal("the first owner still has the value")
@@ -56,7 +56,7 @@ func droppedTooEarly(t *testing.T) string {
 	m := c.owners[0]
 	m.skew = core.MaxClockError - time.Second
 	c.view()
-	c.store(c.ending(0, time.Minute), m)
+	c.store(c.expiring(0, time.Minute), m)
 	c.run(time.Minute - time.Second)
 	if len(c.read(m).Live()) == 0 {
 		return "the data is gone before the value has ended"
@@ -68,13 +68,13 @@ func droppedTooEarly(t *testing.T) string {
 	return ""
 }
 
-// A key that has ended is dropped by each owner, and then removed without waiting for the TTL of deletes.
-func TestEndedKeysAreRemoved(t *testing.T) {
+// A key that has expired is dropped by each owner, and then removed without waiting for the TTL of deletes.
+func TestExpiredKeysAreRemoved(t *testing.T) {
 	c := newCluster(t)
 	for _, m := range c.members {
 		m.config.TTL = 1000 * ttl
 	}
-	c.store(c.ending(0, time.Hour), c.owners...)
+	c.store(c.expiring(0, time.Hour), c.owners...)
 	c.run(time.Hour + core.MaxClockError - time.Second)
 	if len(c.read(c.owners[1]).Live()) != 1 || len(c.log) > 0 {
 		t.Errorf("the value is gone before its end, or there were %d messages", len(c.log))
@@ -116,7 +116,7 @@ func TestTombstonesWaitForTheTTL(t *testing.T) {
 	}
 }
 
-// With keys that end at a steady rate, the number of records levels off.
+// With keys that expire at a steady rate, the number of records levels off.
 func TestRemovalKeepsUp(t *testing.T) {
 	const step, keys = 20 * time.Second, 20 // in each step
 	c := newCluster(t)
@@ -133,7 +133,7 @@ func TestRemovalKeepsUp(t *testing.T) {
 			key := newKey(fmt.Sprint(n, "/", i))
 			for _, owner := range c.layout.Owners(c.layout.At(key.Position())) {
 				m := c.member(owner)
-				m.replica.Apply(key, c.ending(n*keys+i, 10*time.Second), &m.out)
+				m.replica.Apply(key, c.expiring(n*keys+i, 10*time.Second), &m.out)
 				c.collect(m)
 			}
 		}
@@ -150,22 +150,22 @@ func TestRemovalKeepsUp(t *testing.T) {
 	}
 }
 
-// When many values end together, a node drops them over minutes, and faster the later it is. So it keeps up with
-// whatever ends.
-func TestEndedValuesAreDroppedGently(t *testing.T) {
+// When many values expire together, a node drops them over minutes, and faster the later it is. So it keeps up with
+// whatever expires.
+func TestExpiredValuesAreDroppedGently(t *testing.T) {
 	const keys = 2000
 	c := newCluster(t)
 	for i := range keys {
 		m := c.owners[0]
-		m.replica.Apply(newKey(fmt.Sprint("together-", i)), c.ending(i, time.Second), &m.out)
+		m.replica.Apply(newKey(fmt.Sprint("together-", i)), c.expiring(i, time.Second), &m.out)
 		c.collect(m)
 	}
 	c.owners[0].tracker.expiryCredit = 0
 	dropped := c.owners[0].replica.DroppedValues
-	c.run(endedTogether + core.MaxClockError)
+	c.run(dropSpan + core.MaxClockError)
 	before := dropped()
 	c.run(time.Second)
-	if n := dropped() - before; n == 0 || n > uint64(endedKeys*(time.Second/endedPause+1)) {
+	if n := dropped() - before; n == 0 || n > uint64(dropKeys*(time.Second/dropPause+1)) {
 		t.Errorf("%d values are dropped in the first second", n)
 	}
 	c.run(time.Minute)
@@ -174,10 +174,10 @@ func TestEndedValuesAreDroppedGently(t *testing.T) {
 	}
 }
 
-// An owner whose clock is set during the round still removes what had ended for certain before.
+// An owner whose clock is set during the round still removes what had expired for certain before.
 func TestClockIsSetDuringRound(t *testing.T) {
 	c := newCluster(t)
-	c.store(c.ending(0, time.Minute), c.owners...)
+	c.store(c.expiring(0, time.Minute), c.owners...)
 	confirmed := func() bool {
 		return slices.ContainsFunc(c.log, func(e core.Envelope) bool { _, ok := e.Msg.(*core.Confirmed); return ok })
 	}
@@ -196,12 +196,12 @@ func TestRowsAreDroppedFirst(t *testing.T) {
 	m := c.owners[0]
 	row := func(i int) core.Key { return core.NewCollection(8, fmt.Sprint(i%2)).Row(fmt.Append(nil, i)) }
 	for i := range keys {
-		m.replica.Apply(core.NewKey(fmt.Sprint(i)), c.ending(i, time.Second), &m.out)
-		m.replica.Apply(row(i%rows), c.ending(0, 2*time.Second), &m.out)
+		m.replica.Apply(core.NewKey(fmt.Sprint(i)), c.expiring(i, time.Second), &m.out)
+		m.replica.Apply(row(i%rows), c.expiring(0, 2*time.Second), &m.out)
 		c.collect(m)
 	}
 	m.tracker.expiryCredit = 0
-	c.run(2*endedTogether + core.MaxClockError + rowsInterval)
+	c.run(2*dropSpan + core.MaxClockError + rowsInterval)
 	if n := m.replica.DroppedValues(); n > keys*2/3 {
 		t.Fatalf("%d values are dropped; the test needs a backlog", n)
 	}

@@ -72,7 +72,7 @@ func (wholeKeys) limit() int { return maxKeys }
 // clock, and do not wait.
 func (rm wholeKeys) dueSpans(now core.Now, p ring.Partition) []span {
 	return []span{
-		spanOf(p, core.DueEnded, 0, rm.endedBy(now)),
+		spanOf(p, core.DueExpired, 0, rm.expiredBy(now)),
 		spanOf(p, core.DueDeleted, 0, int64(now.Wall-(rm.config.TTL-rm.gap()))),
 		spanOf(p, core.DueDeleted, int64(now.Wall+core.MaxClockError), math.MaxInt64-1),
 	}
@@ -80,7 +80,7 @@ func (rm wholeKeys) dueSpans(now core.Now, p ring.Partition) []span {
 
 // isSameAndGone reports whether a set has the leader's digest, and is deleted or expired by this node's own clock.
 func (rm wholeKeys) isSameAndGone(now core.Now, set version.Siblings, digest uint64) bool {
-	return digestOf(set) == digest && expiry.IsGone(set, rm.endedBy(now))
+	return digestOf(set) == digest && expiry.IsGone(set, rm.expiredBy(now))
 }
 
 func (rm wholeKeys) confirm(now core.Now, k *track, c candidate, _ *core.Out) bool {

@@ -31,7 +31,7 @@ func (k *track) hiddenIn(set version.Siblings) (h hiddenLives) {
 func (oldLives) limit() int { return maxLives }
 
 func (rm oldLives) dueSpans(now core.Now, p ring.Partition) []span {
-	return []span{spanOf(p, core.DueHidden, 0, rm.endedBy(now))}
+	return []span{spanOf(p, core.DueHidden, 0, rm.expiredBy(now))}
 }
 
 func (oldLives) digest(k *track, set version.Siblings) (uint64, bool) {
@@ -48,9 +48,9 @@ func (rm oldLives) confirm(now core.Now, k *track, c candidate, _ *core.Out) boo
 	if c.hinted {
 		return false
 	}
-	h, endedBy := k.hiddenIn(c.set), rm.endedBy(now)
+	h, expiredBy := k.hiddenIn(c.set), rm.expiredBy(now)
 	if c.owner {
-		return h.digest == c.Digest && h.expired <= endedBy && k.addDigest(c.Key, c.Digest)
+		return h.digest == c.Digest && h.expired <= expiredBy && k.addDigest(c.Key, c.Digest)
 	}
 	return c.set.IsEmpty() && k.addDigest(c.Key, c.Digest)
 }

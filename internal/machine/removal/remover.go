@@ -88,7 +88,7 @@ type Remover struct {
 	numbers   uint64                 // how often newNumber was called
 	durable   uint64                 // the latest durable batch
 
-	ended    int64 // see endedBy
+	expired  int64 // see expiredBy
 	progress core.Removal
 	next     time.Duration // Mono, when the next step is due
 }
@@ -247,15 +247,15 @@ func (rm *Remover) newNumber() uint64 {
 // digestOf returns the digest by which members compare their sibling sets of a key.
 func digestOf(set version.Siblings) uint64 { return xxhash.Sum64(set.Shape().AppendBinary(nil)) }
 
-// endedBy returns the time until which values have ended for certain. While the clock of this node may be wrong, it
+// expiredBy returns the time until which values have expired for certain. While the clock of this node may be wrong, it
 // stays as it was. So a key is removed only if the clocks of all its owners agree (scenario
-// ended-by-one-clock).
-func (rm *Remover) endedBy(now core.Now) int64 {
+// expired-by-one-clock).
+func (rm *Remover) expiredBy(now core.Now) int64 {
 	if bug.On(bug.ForgetByOneClock) {
 		return math.MaxInt64
 	}
 	if rm.view.Clock.At(now) == core.ClockRight {
-		rm.ended = max(rm.ended, int64(now.Wall-core.MaxClockError))
+		rm.expired = max(rm.expired, int64(now.Wall-core.MaxClockError))
 	}
-	return rm.ended
+	return rm.expired
 }

@@ -90,7 +90,7 @@ func (rm *Remover) begin(now core.Now, r *round, out *core.Out) {
 	p := r.partition
 	r.number, r.deadline = rm.newNumber(), now.Mono+rm.gap()/2
 	r.changed = filter{seed: r.number, size: filterSizeFor(len(r.keys))}
-	r.cutoff = rm.endedBy(now)
+	r.cutoff = rm.expiredBy(now)
 	slices.Sort(r.keys)
 	rm.keys[r.kind] += len(r.keys)
 	rm.active, p.rounds = append(rm.active, r), append(p.rounds, r)

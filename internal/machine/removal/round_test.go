@@ -64,7 +64,7 @@ func deletedAt(at int64) version.Siblings {
 func removalExtendedInHint(t *testing.T) string {
 	t.Helper()
 	c := newCluster(t)
-	set := c.ending(0, time.Minute)
+	set := c.expiring(0, time.Minute)
 	c.store(set, c.owners...)
 	extended, _ := set.Put(version.Clock{}, actor(2), version.Write{
 		Kind: version.Expiry, Tombstone: true, Life: set.Versions[0].LifeOf(), Expires: int64(c.Time().Wall + 24*time.Hour),
@@ -160,7 +160,7 @@ func removalWithoutSlots(t *testing.T) string {
 		m.budget.pool.Limit(c.Now, 0, 0)
 	}
 	for batch := range slices.Chunk(c.neighbours(keys*minutes), keys) {
-		c.storeAtOwners(c.ending(0, time.Second), batch...)
+		c.storeAtOwners(c.expiring(0, time.Second), batch...)
 		c.run(time.Minute)
 	}
 	if got, want := c.owners[0].Progress().Keys, keys*(minutes-uint64(removalTime/time.Minute)); got < want {
@@ -173,7 +173,7 @@ func removalWithoutSlots(t *testing.T) string {
 func TestRewrittenKeysDoNotDelayOthers(t *testing.T) {
 	const expired = 1000
 	c := newCluster(t)
-	keys, set := c.neighbours(5*expired), c.ending(0, time.Second)
+	keys, set := c.neighbours(5*expired), c.expiring(0, time.Second)
 	c.storeAtOwners(set, keys[:expired]...)
 	c.run(2 * interval)
 	c.storeAtOwners(value(set, 2), keys[expired/2:]...)
@@ -189,7 +189,7 @@ func TestRewrittenKeysDoNotDelayOthers(t *testing.T) {
 func TestLateDropDoesNotDelayRemoval(t *testing.T) {
 	c := newCluster(t)
 	c.owners[1].expiry.pause = c.Now + 4*interval
-	c.store(c.ending(0, time.Second), c.owners...)
+	c.store(c.expiring(0, time.Second), c.owners...)
 	c.run(removalTime)
 	c.expect("after one round", "---")
 }
@@ -264,7 +264,7 @@ func TestOverdueKeysNameTheirCause(t *testing.T) {
 		if test.leader {
 			cause = c.owners[0]
 		}
-		c.store(c.ending(0, 0), c.owners...)
+		c.store(c.expiring(0, 0), c.owners...)
 		for range 6 {
 			test.fault(c, cause)
 			c.view()

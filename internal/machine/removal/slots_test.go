@@ -35,8 +35,8 @@ func TestRemovalsNeedASlot(t *testing.T) {
 func TestIdleExpiryHoldsNoSlot(t *testing.T) {
 	c := newCluster(t)
 	m := c.owners[0]
-	for i := range 40 * endedKeys {
-		m.replica.Apply(newKey(fmt.Sprint("late-", i)), c.ending(i, time.Hour), &m.out)
+	for i := range 40 * dropKeys {
+		m.replica.Apply(newKey(fmt.Sprint("late-", i)), c.expiring(i, time.Hour), &m.out)
 		c.collect(m)
 	}
 	m.tracker.expiryCredit, m.skew = 0, 2*time.Hour

@@ -222,7 +222,7 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 	switch root, _ := r.Content(p); {
 	case m.Compares():
 		// Roots do not show whose data was dropped. This node must not have dropped what the source has yet to report.
-		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextEnd || bug.On(bug.CompareWithoutEnds))
+		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextExpiry || bug.On(bug.CompareWithoutEnds))
 		answer.Current = answer.Current && root != core.TreeHash{}
 		if !answer.Current && m.Survey != core.NoSurvey {
 			r.survey(now, p, m, answer, out)
@@ -238,7 +238,7 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		r.followChanges(p, m, answer, out)
 	}
 	if !m.Compares() && !resends && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
-		answer.Through, answer.Current, answer.NextEnd = a.latest(), true, r.due.expiries[int(p)/r.config.Shards]
+		answer.Through, answer.Current, answer.NextExpiry = a.latest(), true, r.due.expiries[int(p)/r.config.Shards]
 		answer.Root, _ = r.Content(p)
 	}
 	if a.changedIn > r.rows.durable {

@@ -21,7 +21,7 @@ const never = expiry.Never
 // from its sibling set alone. So each change of a record knows which entries to replace, and stores them in
 // the same batch.
 type dueIndex struct {
-	// expiries has the earliest entry of the kind DueEnd for each partition, or 0 if it is not known.
+	// expiries has the earliest entry of the kind DueDrop for each partition, or 0 if it is not known.
 	// Partition p is at index p/Shards.
 	expiries []int64
 	next     int64 // the minimum of expiries
@@ -33,7 +33,7 @@ type dueIndex struct {
 	rowsFrom map[ring.Partition]string // the entry at which it goes on in each partition
 
 	until   int64            // of the latest DropExpired
-	dropped uint64           // entries of the kind DueEnd whose data was dropped
+	dropped uint64           // entries of the kind DueDrop whose data was dropped
 	since   uint64           // core.View.Indexed; 0: not known
 	toIndex []ring.Partition // whose index may lack records
 	cursor  []byte           // where the scan of toIndex[0] continues; nil: it has not begun
@@ -51,9 +51,9 @@ func dueOf(storeKey []byte, rec *record) due {
 	} else if invariant.Checking() {
 		invariant.Check(*at == expiry.DueOf(rec.set), "the cached due times of a record are those of its set")
 	}
-	d := due{core.DueMark: never, core.DueEnd: at.Drop, core.DueEnded: at.Expired, core.DueDeleted: at.Deleted, core.DueClock: never, core.DueHidden: at.Hidden}
+	d := due{core.DueMark: never, core.DueDrop: at.Drop, core.DueExpired: at.Expired, core.DueDeleted: at.Deleted, core.DueClock: never, core.DueHidden: at.Hidden}
 	if core.IsHintKey(storeKey) {
-		return due{never, d[core.DueEnd], never, never, never, never}
+		return due{never, d[core.DueDrop], never, never, never, never}
 	}
 	if rec.set.Clock.Len() > id.ShortenClockEntries && rec.set.Unused() > 0 {
 		d[core.DueClock] = 0
@@ -81,7 +81,7 @@ func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Ou
 	write := func(kind core.DueKind, at int64, removes bool) {
 		p := r.hints.partitionAt(core.DataPosition(storeKey))
 		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, at, storeKey), Delete: removes})
-		if kind == core.DueEnd && !removes {
+		if kind == core.DueDrop && !removes {
 			r.due.addExpiry(int(p)/r.config.Shards, at)
 		}
 	}
@@ -97,18 +97,18 @@ func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Ou
 	}
 	// A hiding time and a value that expires at that time share one entry.
 	for _, at := range hid {
-		if !slices.Contains(hides, at) && at != d[core.DueEnd] {
-			write(core.DueEnd, at, remove)
+		if !slices.Contains(hides, at) && at != d[core.DueDrop] {
+			write(core.DueDrop, at, remove)
 		}
 	}
 	for _, at := range hides {
-		if !slices.Contains(hid, at) || at == old[core.DueEnd] {
-			write(core.DueEnd, at, add)
+		if !slices.Contains(hid, at) || at == old[core.DueDrop] {
+			write(core.DueDrop, at, add)
 		}
 	}
 }
 
-// addExpiry notes that the current batch adds an entry of the kind DueEnd.
+// addExpiry notes that the current batch adds an entry of the kind DueDrop.
 func (x *dueIndex) addExpiry(i int, at int64) {
 	at = max(1, at)
 	if first, ok := x.written[i]; !ok || at < first {
@@ -180,7 +180,7 @@ func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) 
 		if x.expiries[x.rowsIn] > until || r.rows.arrivals[p] == nil {
 			continue
 		}
-		from, to := core.DueRange(p, core.DueEnd, x.expiries[x.rowsIn], until)
+		from, to := core.DueRange(p, core.DueDrop, x.expiries[x.rowsIn], until)
 		if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
 			continue
 		}
@@ -206,13 +206,13 @@ func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) 
 	return 0, true
 }
 
-// scanExpiries returns entries of the kind DueEnd until a time, and a time before which no other entry is due. There are none before
+// scanExpiries returns entries of the kind DueDrop until a time, and a time before which no other entry is due. There are none before
 // first. An LSM tree would search among the entries that were removed there.
 func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
 	if first == 1 {
 		first = 0 // addExpiry rounds it up
 	}
-	from, to := core.DueRange(p, core.DueEnd, first, until)
+	from, to := core.DueRange(p, core.DueDrop, first, until)
 	entries, more := r.DueEntries(from, to, limit, out)
 	switch {
 	case more != nil:
@@ -220,7 +220,7 @@ func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.
 	case len(entries) > 1:
 		return entries, until + 1 // a busy partition soon has more, so a search for the exact time would be wasted
 	}
-	_, end := core.DueRange(p, core.DueEnd, 0, never-1)
+	_, end := core.DueRange(p, core.DueDrop, 0, never-1)
 	switch later, more := r.DueEntries(to, end, core.Limit{Keys: 1, Bytes: limit.Bytes}, out); {
 	case len(later) > 0:
 		return entries, timeOfEntry(later[0])
@@ -236,7 +236,7 @@ func timeOfEntry(entry []byte) int64 {
 	return max(1, at)
 }
 
-// dropExpired handles one entry of the kind DueEnd, and returns the size of the record.
+// dropExpired handles one entry of the kind DueDrop, and returns the size of the record.
 func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes int) {
 	_, _, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
@@ -250,7 +250,7 @@ func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes i
 	after.set = expiry.Drop(rec.set, until)
 	r.due.dropped++
 	if core.IsHintKey(storeKey) {
-		// The hint stays, because its owner may still have what the value replaced (scenario ended-hint).
+		// The hint stays, because its owner may still have what the value replaced (scenario expired-hint).
 		if bug.On(bug.RemoveEndedHints) {
 			after.owners = nil
 		}
@@ -357,7 +357,7 @@ func (r *Replica) restoreDue(entry []byte, out *core.Out) {
 		return
 	}
 	out.Writes = append(out.Writes, core.Write{Key: entry})
-	if kind == core.DueEnd {
+	if kind == core.DueDrop {
 		r.due.addExpiry(int(p)/r.config.Shards, at)
 	}
 }

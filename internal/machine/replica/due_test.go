@@ -23,8 +23,8 @@ import (
 func expiredScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "dropped-copy", Bug: bug.DropWithoutMark, Run: droppedCopy},
-		{Name: "ended-siblings", Bug: bug.KeepEndedSiblings, Run: endedSiblings},
-		{Name: "ended-hint", Bug: bug.RemoveEndedHints, Run: endedHint},
+		{Name: "expired-siblings", Bug: bug.KeepEndedSiblings, Run: expiredSiblings},
+		{Name: "expired-hint", Bug: bug.RemoveEndedHints, Run: hintWithExpiredValue},
 	}
 }
 
@@ -64,12 +64,12 @@ func droppedCopy(t *testing.T) string {
 
 // A client puts a hundred values without a context, each of which expires after a second, and then another
 // one.
-func endedSiblings(t *testing.T) string {
+func expiredSiblings(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	put := func(wall, expires int64) core.LocalResult {
 		h.ids++
 		return h.Write(core.LocalWrite{
-			Key: newKey("k"), Wall: wall, ReplaceEnded: true,
+			Key: newKey("k"), Wall: wall, ReplaceExpired: true,
 			Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte("v"), Expires: expires},
 		}, &h.out)
 	}
@@ -90,7 +90,7 @@ func endedSiblings(t *testing.T) string {
 
 // F has a hint with a value that expires before its owner returns. The owner still has what the value has
 // replaced.
-func endedHint(t *testing.T) string {
+func hintWithExpiredValue(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	old := setOf("b", "replaced")
 	a := version.Actor{Node: "c", Epoch: version.Epoch{Start: 9, Seq: 1}}
@@ -139,7 +139,7 @@ func TestDueIndex(t *testing.T) {
 			switch rapid.IntRange(0, 9).Draw(t, "kind") {
 			case 0, 1, 2, 3:
 				w := core.LocalWrite{
-					Key: key, Wall: now, Overwrite: rapid.Bool().Draw(t, "overwrite"), ReplaceEnded: rapid.Bool().Draw(t, "replace ended"),
+					Key: key, Wall: now, Overwrite: rapid.Bool().Draw(t, "overwrite"), ReplaceExpired: rapid.Bool().Draw(t, "replace ended"),
 					Write: version.Write{Tombstone: rapid.IntRange(0, 3).Draw(t, "delete") == 0, Timestamp: now, Data: []byte("v")},
 				}
 				if rapid.Bool().Draw(t, "ends") {
@@ -200,7 +200,7 @@ func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 				}
 			}
 		}
-		kind, gone := core.DueEnded, expiry.IsGone(set, now)
+		kind, gone := core.DueExpired, expiry.IsGone(set, now)
 		if slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Tombstone }) {
 			kind = core.DueDeleted
 		}
@@ -236,7 +236,7 @@ func TestLostDueEntries(t *testing.T) {
 		key := newKey("k")
 		h.Apply(key, expiring(50), &h.out)
 		h.commit()
-		entry := core.DueKey(h.hints.partitionOf(key), core.DueEnd, 50, key.Data())
+		entry := core.DueKey(h.hints.partitionOf(key), core.DueDrop, 50, key.Data())
 		h.store.Commit([]core.Write{{Key: entry, Delete: true}})
 		damage(h, entry)
 		h.commit()

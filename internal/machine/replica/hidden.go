@@ -19,7 +19,7 @@ type eviction struct {
 // Evictions returns how often this shard has destroyed hidden content without a removal round.
 func (r *Replica) Evictions() core.Evictions { return r.eviction.evictions }
 
-// hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueEnd, so that watchers hear of it.
+// hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueDrop, so that watchers hear of it.
 func hidingTimes(storeKey []byte, set version.Siblings) []int64 {
 	if !set.Hides() || core.IsHintKey(storeKey) || !core.IsRowRecord(storeKey) {
 		return nil
@@ -59,7 +59,7 @@ func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
 // EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
 // instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
 func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
-	e, kinds := &r.eviction, [...]core.DueKind{core.DueEnded, core.DueHidden}
+	e, kinds := &r.eviction, [...]core.DueKind{core.DueExpired, core.DueHidden}
 	if e.ranges >= len(kinds)*len(r.due.expiries) {
 		e.ranges = 0
 		return 0, true
@@ -81,7 +81,7 @@ func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (byt
 		bytes += len(entry) + r.evictHidden(entry, until, out)
 	}
 	e.from[e.ranges] = next
-	if next == nil && kind == core.DueEnded { // these keys get no more hidden lives, so the next pass skips them
+	if next == nil && kind == core.DueExpired { // these keys get no more hidden lives, so the next pass skips them
 		e.from[e.ranges] = to
 	}
 	if next == nil {

@@ -10,14 +10,14 @@ import (
 )
 
 // keptExpired is how many siblings that have expired a put or delete leaves in a key, unless its context covers them.
-// It has not asked other owners, which may know a later expiry (scenario later-end-unheard).
+// It has not asked other owners, which may know a later expiry (scenario later-expiry-unheard).
 const keptExpired = 8
 
 // withFewExpired returns the set without the siblings that have expired, if there are more than keptExpired. An update
 // has read a quorum, and decides by that what it replaces.
 func withFewExpired(set version.Siblings, w *core.LocalWrite) version.Siblings {
 	few := len(set.Versions) <= keptExpired && !bug.On(bug.RemoveEndedAtOnce)
-	if few || w.Update != nil || !w.ReplaceEnded || bug.On(bug.KeepEndedSiblings) {
+	if few || w.Update != nil || !w.ReplaceExpired || bug.On(bug.KeepEndedSiblings) {
 		return set
 	}
 	if rest := expiry.WithoutExpired(set, w.Wall); len(set.Versions)-len(rest.Versions) > keptExpired || bug.On(bug.RemoveEndedAtOnce) {

@@ -18,15 +18,15 @@ import (
 // lifeScenarios are the scenarios of the lives of keys.
 func lifeScenarios() []coretest.Scenario {
 	return append([]coretest.Scenario{
-		{Name: "end-beside-count", Bug: bug.EndWritesAgain, Run: endBesideCount},
-		{Name: "end-beside-delete", Bug: bug.EndWritesAgain, Run: endBesideDelete},
-		{Name: "end-of-siblings", Bug: bug.EndWritesAgain, Run: endOfSiblings},
-		{Name: "put-after-end", Bug: bug.EndWritesAgain, Run: putAfterEnd},
+		{Name: "expiry-beside-count", Bug: bug.EndWritesAgain, Run: expiryBesideCount},
+		{Name: "expiry-beside-delete", Bug: bug.EndWritesAgain, Run: expiryBesideDelete},
+		{Name: "expiry-of-siblings", Bug: bug.EndWritesAgain, Run: expiryOfSiblings},
+		{Name: "put-after-expiry", Bug: bug.EndWritesAgain, Run: putAfterExpiry},
 		{Name: "new-life", Bug: bug.OneLife, Run: newLife},
-		{Name: "end-stays", Bug: bug.ReplaceEnds, Run: endStays},
-		{Name: "later-end-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterEndUnheard},
-		{Name: "end-without-value", Bug: bug.DifferenceUnchecked, Run: endWithoutValue},
-		{Name: "ended-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: endedByLoneClock},
+		{Name: "expiry-stays", Bug: bug.ReplaceEnds, Run: expiryStays},
+		{Name: "later-expiry-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterExpiryUnheard},
+		{Name: "expiry-without-value", Bug: bug.DifferenceUnchecked, Run: expiryWithoutValue},
+		{Name: "expired-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: expiredByLoneClock},
 	}, hiddenScenarios()...)
 }
 
@@ -52,7 +52,7 @@ func twoOwners(t *testing.T) (a, b *owner) {
 func (o *owner) try(w core.LocalWrite) core.LocalResult {
 	o.ids++
 	o.wall++
-	w.Key, w.Wall, w.ReplaceEnded, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
+	w.Key, w.Wall, w.ReplaceExpired, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
 	w.Hides = o.hides
 	return o.Write(w, &o.out)
@@ -137,7 +137,7 @@ func (o *owner) differs(at int64, want string) string {
 }
 
 // A sends B only the new expiry of a value. B may store it only while it has the data of that value.
-func endWithoutValue(t *testing.T) string {
+func expiryWithoutValue(t *testing.T) string {
 	a, b := twoOwners(t)
 	b.set("x", 100)
 	isStored := func() bool {
@@ -161,7 +161,7 @@ func endWithoutValue(t *testing.T) string {
 }
 
 // A and B count and set the expiry, without hearing of each other.
-func endBesideCount(t *testing.T) string {
+func expiryBesideCount(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.incr()
 	a.exchange(b)
@@ -174,7 +174,7 @@ func endBesideCount(t *testing.T) string {
 }
 
 // A deletes a session while B extends it.
-func endBesideDelete(t *testing.T) string {
+func expiryBesideDelete(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.set("Ada", 100)
 	a.exchange(b)
@@ -184,7 +184,7 @@ func endBesideDelete(t *testing.T) string {
 	return a.differs(50, "")
 }
 
-func endOfSiblings(t *testing.T) string {
+func expiryOfSiblings(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.putWith(version.Clock{}, "tea")
 	b.putWith(version.Clock{}, "milk")
@@ -194,7 +194,7 @@ func endOfSiblings(t *testing.T) string {
 }
 
 // A client reads x. Another one sets its expiry. The first one replaces x by y, which has no expiry.
-func putAfterEnd(t *testing.T) string {
+func putAfterExpiry(t *testing.T) string {
 	a, _ := twoOwners(t)
 	a.set("x", 0)
 	context := a.read().Clock
@@ -214,7 +214,7 @@ func newLife(t *testing.T) string {
 }
 
 // A sets the expiry of a set, and deletes the key later. B adds a member without having heard of either.
-func endStays(t *testing.T) string {
+func expiryStays(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.sadd("x")
 	a.exchange(b)
@@ -227,7 +227,7 @@ func endStays(t *testing.T) string {
 }
 
 // B removes the expiry of x. A has not heard of it: it drops the data at the expiry, and gets a put without a context.
-func laterEndUnheard(t *testing.T) string {
+func laterExpiryUnheard(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.set("x", 100)
 	a.exchange(b)
@@ -240,7 +240,7 @@ func laterEndUnheard(t *testing.T) string {
 }
 
 // The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has expired only by its clock.
-func endedByLoneClock(t *testing.T) string {
+func expiredByLoneClock(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.incr()
 	a.expire(100)

@@ -189,21 +189,21 @@ const (
 	DropWithoutMark Bug = "drop-without-mark"
 	// DropAtEnd: data is dropped as soon as the node's own clock says so.
 	DropAtEnd Bug = "drop-at-end"
-	// KeepEndedSiblings: siblings that have ended count against limits and are not replaced.
+	// KeepEndedSiblings: siblings that have expired count against limits and are not replaced.
 	KeepEndedSiblings Bug = "keep-ended-siblings"
-	// RemoveEndedHints: a hint is removed when its value has ended.
+	// RemoveEndedHints: a hint is removed when its value has expired.
 	RemoveEndedHints Bug = "remove-ended-hints"
 	// OverwriteUnread: an overwrite with an expiry covers only what its coordinator stores.
 	OverwriteUnread Bug = "overwrite-unread"
-	// ForgetByOneClock: members confirm that a key has ended whatever their clocks say.
+	// ForgetByOneClock: members confirm that a key has expired whatever their clocks say.
 	ForgetByOneClock Bug = "forget-by-one-clock"
 	// TrustWrongClock: a node with a wrong clock accepts values with an expiry.
 	TrustWrongClock Bug = "trust-wrong-clock"
-	// TrustUncomparedClock: a node acts on ends before it has compared its clock.
+	// TrustUncomparedClock: a node acts on expiries before it has compared its clock.
 	TrustUncomparedClock Bug = "trust-uncompared-clock"
-	// ChangeByWrongClock: a node with a wrong clock changes counters, sets and maps that have an end.
+	// ChangeByWrongClock: a node with a wrong clock changes counters, sets and maps that have an expiry.
 	ChangeByWrongClock Bug = "change-by-wrong-clock"
-	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has ended.
+	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has expired.
 	ReadByWrongClock Bug = "read-by-wrong-clock"
 	// TieAllowsShortTTL: while half of the clocks differ from the others, a node accepts a TTL below the difference.
 	TieAllowsShortTTL Bug = "tie-allows-short-ttl"
@@ -213,11 +213,11 @@ const (
 	TrustTiedClock Bug = "trust-tied-clock"
 	// ChangeDropsTTL: a change of a counter, set or map ignores its TTL.
 	ChangeDropsTTL Bug = "change-drops-ttl"
-	// EndWritesAgain: a change of the end writes the whole content again.
+	// EndWritesAgain: a change of the expiry writes the whole content again.
 	EndWritesAgain Bug = "end-writes-again"
 	// OneLife: a change of a missing key begins no new life.
 	OneLife Bug = "one-life"
-	// ReplaceEnds: a put or delete replaces the ends that it has seen.
+	// ReplaceEnds: a put or delete replaces the expiries that it has seen.
 	ReplaceEnds Bug = "replace-ends"
 	// ReplaceHidden: a change of an expired counter, set or map replaces its content.
 	ReplaceHidden Bug = "replace-hidden"
@@ -253,7 +253,7 @@ const (
 	IgnoreBirths Bug = "ignore-births"
 	// RemoveLivesUncompared: each holder confirms hidden lives, whatever it stores.
 	RemoveLivesUncompared Bug = "remove-lives-uncompared"
-	// RemoveEndedAtOnce: a put removes each sibling that has ended as far as its node knows.
+	// RemoveEndedAtOnce: a put removes each sibling that has expired as far as its node knows.
 	RemoveEndedAtOnce Bug = "remove-ended-at-once"
 	// AgreeWithoutDead: members that are dead do not count when the members agree on a format.
 	AgreeWithoutDead Bug = "agree-without-dead"
@@ -505,7 +505,7 @@ const (
 	GuardedLossUnstored Bug = "guarded-loss-unstored"
 	// GuardedReadUndecided: a read answers with the newest state although no majority has it.
 	GuardedReadUndecided Bug = "guarded-read-undecided"
-	// GuardedEndUnstored: a read shows a value as ended without deciding that.
+	// GuardedEndUnstored: a read shows a value as expired without deciding that.
 	GuardedEndUnstored Bug = "guarded-end-unstored"
 	// RangeWithoutTombstones: owners leave deleted rows out of a range.
 	RangeWithoutTombstones Bug = "range-without-tombstones"
@@ -603,6 +603,6 @@ const (
 	CommitAnyTime Bug = "commit-any-time"
 	// ReceiptUndecided: the sweeper trusts a receipt that only its own node may have accepted.
 	ReceiptUndecided Bug = "receipt-undecided"
-	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.
+	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has expired.
 	GuardedWrongClock Bug = "guarded-wrong-clock"
 )

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// MaxTTL is the longest time until a value ends. A longer one is surely a mistake.
+// MaxTTL is the longest time until a value expires. A longer one is surely a mistake.
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
-// Lifetime says when the value of a put ends. At most one of its fields is set. The zero Lifetime
+// Lifetime says when the value of a put expires. At most one of its fields is set. The zero Lifetime
 // means never.
 type Lifetime struct {
-	TTL     time.Duration // the time from the write to the end
+	TTL     time.Duration // the time from the write to the expiry
 	Expires time.Time
 }
 
@@ -46,8 +46,8 @@ func (l Lifetime) Check() error {
 	return nil
 }
 
-// End returns when the value of a put at the time now ends, in Unix nanoseconds; 0: never.
-func (l Lifetime) End(now time.Time) (int64, error) {
+// Expiry returns when the value of a put at the time now expires, in Unix nanoseconds; 0: never.
+func (l Lifetime) Expiry(now time.Time) (int64, error) {
 	if err := l.Check(); err != nil {
 		return 0, err
 	}

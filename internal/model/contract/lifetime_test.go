@@ -27,14 +27,14 @@ func TestLifetime(t *testing.T) {
 		"milliseconds":           {of: contract.Lifetime{Expires: time.Unix(now.UnixMilli(), 0)}, says: "within 100 years"},
 		"both":                   {of: contract.Lifetime{TTL: 1, Expires: now.Add(1)}, says: "use one of them"},
 	} {
-		end, err := c.of.End(now)
+		expiry, err := c.of.Expiry(now)
 		switch {
 		case c.says != "":
 			if err == nil || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%s: the error %v does not say %q", name, err, c.says)
 			}
-		case err != nil || c.want.IsZero() != (end == 0) || end != 0 && !time.Unix(0, end).Equal(c.want):
-			t.Errorf("%s: it ends at %d, %v; want %v", name, end, err, c.want)
+		case err != nil || c.want.IsZero() != (expiry == 0) || expiry != 0 && !time.Unix(0, expiry).Equal(c.want):
+			t.Errorf("%s: it ends at %d, %v; want %v", name, expiry, err, c.want)
 		}
 	}
 	if contract.CheckTTL(0) == nil {

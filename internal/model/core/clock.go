@@ -9,8 +9,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// MaxClockError is the largest difference between the wall clocks of a cluster at which values end
-// as they should. It is also the time after the end of a value for which its data is kept.
+// MaxClockError is the largest difference between the wall clocks of a cluster at which values expire
+// as they should. It is also the time after the expiry of a value for which its data is kept.
 const MaxClockError = id.MaxClockError
 
 // NormalClockError is the difference between wall clocks up to which nobody needs to care.

@@ -35,7 +35,7 @@ type Counters struct {
 	Records     CacheCounters
 	Guarded     GuardedCounters
 
-	// Dropped counts copies of values that have ended, whose data this node has dropped.
+	// Dropped counts copies of values that have expired, whose data this node has dropped.
 	Dropped   uint64
 	Evictions Evictions
 

@@ -16,8 +16,8 @@ type DueKind byte
 // The kinds. The numbers are part of the format on disk.
 const (
 	DueMark    DueKind = iota // no entry: says since when the index of the partition is complete
-	DueEnd                    // a value ends at that time, and its data can be dropped
-	DueEnded                  // all values of the key have ended; the time is the latest end
+	DueDrop                   // a value expires at that time, and its data can be dropped
+	DueExpired                // all values of the key have expired; the time is the latest expiry
 	DueDeleted                // the key was deleted at that time
 	DueClock                  // the clock has entries that may be removed; the time is 0
 	DueHidden                 // the first life of a key that stays expires at that time; since FormatRounds

@@ -13,7 +13,7 @@ const (
 	FormatParts Format = 2
 	// FormatDecisions adds decisions about the cluster, and the votes on them.
 	FormatDecisions Format = 3
-	// FormatExpiry adds values that end, lists of keys, and writes of several siblings.
+	// FormatExpiry adds values that expire, lists of keys, and writes of several siblings.
 	FormatExpiry Format = 4
 
 	// FormatDatacentres adds clusters that are divided into datacentres, and compressed messages between them.
@@ -22,7 +22,7 @@ const (
 	// FormatTypes adds counters, sets and maps.
 	FormatTypes Format = 6
 
-	// FormatLives adds the lives of keys, and ends that are versions of their own.
+	// FormatLives adds the lives of keys, and expiries that are versions of their own.
 	FormatLives Format = 7
 
 	// FormatGuarded adds guarded keys.

@@ -106,12 +106,12 @@ func IsTenureKey(storeKey []byte) bool { return len(storeKey) == 1+4 && storeKey
 type GuardedValue struct {
 	Type    types.Type // types.None: the key does not exist
 	Data    []byte     // of a set or map in an encoding that only the server for Redis reads
-	Expires int64      // when the value ends, in Unix nanoseconds; 0: never
+	Expires int64      // when the value expires, in Unix nanoseconds; 0: never
 	// TTL is only set in a write. The value then lasts at least so long, whatever the wall clocks show, and Expires is for
 	// display and backups. A write with IfVersion, no TTL and the Expires of that version keeps its lifetime.
 	TTL time.Duration
 	// Left is only set in a result: the value lasts at least so long from the beginning of the request. It is 0 if the value
-	// never ends, or if an older release has answered.
+	// never expires, or if an older release has answered.
 	Left time.Duration
 	// Version grows with each change of the key, also after it was gone. It is below 2^63, and 0 if the key does not exist.
 	Version uint64

@@ -20,16 +20,16 @@ type LocalWrite struct {
 	Write     version.Write
 	// More has further siblings that are written in the same step, with new dots too.
 	More []version.Write
-	// Update is set for a change of a counter, set or map. Then Write has only the ID, the time and the end.
+	// Update is set for a change of a counter, set or map. Then Write has only the ID, the time and the expiry.
 	Update *types.Update
 	// Known is what a quorum has returned, if the coordinator has read the key first. An Update merges it into the
 	// replica. Other writes take from it which amounts of a counter they replace.
 	Known version.Siblings
-	// Wall is the node's wall clock in Unix nanoseconds. Siblings that have ended by then do not
-	// count against limits. ReplaceEnded says that the clock is right, so that the write may replace them.
-	Wall         int64
-	ReplaceEnded bool
-	// ClockCode is the result of an Update of a key that has an end, if Wall may be wrong. Otherwise it is CodeOK or 0.
+	// Wall is the node's wall clock in Unix nanoseconds. Siblings that have expired by then do not
+	// count against limits. ReplaceExpired says that the clock is right, so that the write may replace them.
+	Wall           int64
+	ReplaceExpired bool
+	// ClockCode is the result of an Update of a key that has an expiry, if Wall may be wrong. Otherwise it is CodeOK or 0.
 	ClockCode Code
 	// Tie allows the Update in spite of ClockCode, if both of its times agree on what has expired.
 	Tie Tie

@@ -79,7 +79,7 @@ type Options struct {
 	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool
 	// ByClock says that a write depends on the clock of the node that has got the request: it is a delete because a time
-	// has passed, or it follows this get. Then the node refuses it, or a get of a key with an end, if its clock is wrong.
+	// has passed, or it follows this get. Then the node refuses it, or a get of a key with an expiry, if its clock is wrong.
 	ByClock bool
 	// FirstOwner has the first live owner execute a write, even if the node that has got the request is an owner too. Only
 	// that node uses it.

@@ -114,7 +114,7 @@ func (q *Request) Format() Format {
 }
 
 // NeedsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
-// maps, that depends on whether the key has an end.
+// maps, that depends on whether the key has an expiry.
 func (q *Request) NeedsClock() bool {
 	if q.Update.IsTransaction() {
 		return q.Update.Transaction.HasExpiry()

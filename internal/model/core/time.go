@@ -14,8 +14,8 @@ type Now struct {
 	// back. It includes the time for which the machine was suspended, so it may jump ahead.
 	Mono time.Duration
 	// Wall is the time since the Unix epoch. It may jump, so it is only used as the timestamp
-	// of versions, for the ends of values, and for the limits of writes that older releases forward. A wrong
-	// clock never loses a write whose value does not end.
+	// of versions, for the expiries of values, and for the limits of writes that older releases forward. A wrong
+	// clock never loses a write whose value does not expire.
 	Wall time.Duration
 	// Resumed is the Mono at which the process last went on after it had stood still for MinStandstill or
 	// longer; 0: it has never stood still.

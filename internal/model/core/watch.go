@@ -115,9 +115,9 @@ type (
 		Continues bool
 		After     Arrival
 		Listed    []byte
-		// Root, unless it is zero, asks whether the receiver has the same rows as a source that has sent it with NextEnd.
-		Root    TreeHash
-		NextEnd int64
+		// Root, unless it is zero, asks whether the receiver has the same rows as a source that has sent it with NextExpiry.
+		Root       TreeHash
+		NextExpiry int64
 
 		// The other fields need FormatRounds.
 		Reached  uint64   // as in Source
@@ -129,16 +129,16 @@ type (
 	// Followed has what follows the arrival of a Follow. The answer to a comparison has no Items, and Current if the roots
 	// are the same.
 	Followed struct {
-		Reset   bool // the sender cannot continue, and begins a list
-		Listing bool
-		Items   []Item
-		Through Arrival // for the next Follow
-		Listed  []byte  // too
-		Current bool
-		Root    TreeHash // of the partition at Through, if Current is set; may be zero
-		NextEnd int64    // the earliest end in the partition whose data the sender has not dropped; 0: not known
-		Owners  int
-		Full    bool // the sender has no disk space, so it misses writes
+		Reset      bool // the sender cannot continue, and begins a list
+		Listing    bool
+		Items      []Item
+		Through    Arrival // for the next Follow
+		Listed     []byte  // too
+		Current    bool
+		Root       TreeHash // of the partition at Through, if Current is set; may be zero
+		NextExpiry int64    // the earliest expiry in the partition whose data the sender has not dropped; 0: not known
+		Owners     int
+		Full       bool // the sender has no disk space, so it misses writes
 
 		Marks  []Mark // of a survey; those of some Keys are missing if the rows are large
 		Latest uint64 // with them: the number of the sender's latest change

@@ -88,7 +88,7 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 }
 
 // KeepExpiries returns the result of a put or delete with the expiry versions that the key had before, up to MaxPastExpiries.
-// They still hold for the versions that the write has not seen (scenario end-stays).
+// They still hold for the versions that the write has not seen (scenario expiry-stays).
 func KeepExpiries(set, before version.Siblings) version.Siblings {
 	all := slices.Clip(set.Versions) // so that append copies them
 	for i := range before.Versions {

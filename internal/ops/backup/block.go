@@ -37,7 +37,7 @@ type Value struct {
 	// value, which is empty in a set. A guarded key has its data as it is stored.
 	Data      []byte
 	Timestamp int64 // of the write, in Unix nanoseconds; 0 for a guarded key
-	Expires   int64 // when the value ends, in Unix nanoseconds; 0: never
+	Expires   int64 // when the value expires, in Unix nanoseconds; 0: never
 }
 
 // Block has the records of a part of a partition. The part begins after that of the block before.
@@ -68,7 +68,7 @@ func RecordOf(key core.Key, set version.Siblings, at int64) Record {
 	return r
 }
 
-// Digest returns a hash of the dots that have values at a time, and of those that set their ends. Two states of a
+// Digest returns a hash of the dots that have values at a time, and of those that set their expiries. Two states of a
 // key with equal digests have the same values, because a dot is used once. It is 0 if there are no values.
 func Digest(set version.Siblings, at int64) uint64 {
 	k := expiry.Of(set)
@@ -98,7 +98,7 @@ func Digest(set version.Siblings, at int64) uint64 {
 //
 //	keys   = length of Through (0 if there is none), Through, {record}
 //	record = length of the key, key, digest (8 bytes), number of values
-//	values = for each value: timestamp, end (8 bytes each), length, data
+//	values = for each value: timestamp, expiry (8 bytes each), length, data
 //
 // Lengths and numbers are unsigned varints, the others are in little-endian order. If the block has sets or maps, its
 // frame has a kind of its own, and the type of each value (1 byte) follows after all values. Programs that do not know

@@ -324,9 +324,9 @@ func (r *restoring) count(done *Restored, failed []FailedKey) {
 	all := &r.result
 	all.Written += done.Written
 	all.Present += done.Present
-	all.Ended += done.Ended
+	all.Expired += done.Expired
 	room := min(len(failed), MaxFailed-len(all.Failed))
 	all.Failed = append(all.Failed, failed[:room]...)
 	all.MoreFailed += len(failed) - room
-	r.Progress(all.Written+all.Present+all.Ended, r.read, r.total)
+	r.Progress(all.Written+all.Present+all.Expired, r.read, r.total)
 }

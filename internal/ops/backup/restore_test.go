@@ -18,10 +18,10 @@ import (
 )
 
 // counts compares a result without its lists.
-func wantCounts(t *testing.T, r *backup.Restoration, written, present, ended uint64) {
+func wantCounts(t *testing.T, r *backup.Restoration, written, present, expired uint64) {
 	t.Helper()
-	if r.Written != written || r.Present != present || r.Ended != ended || len(r.Failed) > 0 || len(r.Damage) > 0 {
-		t.Errorf("the result is %+v; want %d written, %d present, %d ended", r, written, present, ended)
+	if r.Written != written || r.Present != present || r.Expired != expired || len(r.Failed) > 0 || len(r.Damage) > 0 {
+		t.Errorf("the result is %+v; want %d written, %d present, %d ended", r, written, present, expired)
 	}
 }
 

@@ -13,7 +13,7 @@ const RestorePath = "/v1/restore"
 type Restored struct {
 	Written uint64      `json:"written"`
 	Present uint64      `json:"present"` // keys that have values, and were not replaced
-	Ended   uint64      `json:"ended"`   // keys whose values have ended since the backup
+	Expired uint64      `json:"ended"`   // keys whose values have expired since the backup
 	Failed  []FailedKey `json:"failed"`
 }
 

@@ -70,7 +70,7 @@ func TestRestoreRaisesVersions(t *testing.T) {
 	}
 }
 
-// An older release writes no highest version. Then any key counts, also one that has ended or that a later file deletes.
+// An older release writes no highest version. Then any key counts, also one that has expired or that a later file deletes.
 func TestRestoreRaisesVersionsOfOlderBackups(t *testing.T) {
 	from, dir := newCluster(t, 1, 1), t.TempDir()
 	take := func(path string, since ...string) {

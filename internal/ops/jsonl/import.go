@@ -154,7 +154,7 @@ func (m *importing) noteBad(n backup.Name, why error) {
 func (m *importing) count(done *backup.Restoration, different uint64) {
 	r := &m.result
 	r.Datacentre = done.Datacentre
-	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Ended, done.MoreFailed
+	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Expired, done.MoreFailed
 	for _, f := range done.Failed {
 		name := f.Name()
 		line, err := m.seen.first(name, 0)

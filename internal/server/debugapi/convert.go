@@ -156,7 +156,7 @@ func (v *Version) withoutDot() (out version.Version, err error) {
 	names := kindNames()
 	kind := slices.Index(names[:], v.Kind)
 	if kind < 0 {
-		return out, fmt.Errorf("the kind is %q; it must be %s, %s or %s, or missing for a value", excerpt(v.Kind), kindPart, kindCount, kindEnd)
+		return out, fmt.Errorf("the kind is %q; it must be %s, %s or %s, or missing for a value", excerpt(v.Kind), kindPart, kindCount, kindExpiry)
 	}
 	out.Kind = version.Kind(kind)
 	if v.Life != "" {
@@ -199,14 +199,14 @@ func (t *Time) nanoseconds(name string) (int64, error) {
 
 // The kinds of versions in JSON. A value has none.
 const (
-	kindPart  = "part"
-	kindCount = "count"
-	kindEnd   = "end"
+	kindPart   = "part"
+	kindCount  = "count"
+	kindExpiry = "end"
 )
 
 // kindNames returns these names by kind.
 func kindNames() [version.Expiry + 1]string {
-	return [...]string{version.Part: kindPart, version.Count: kindCount, version.Expiry: kindEnd}
+	return [...]string{version.Part: kindPart, version.Count: kindCount, version.Expiry: kindExpiry}
 }
 
 // dot returns the dot, checked.

@@ -167,14 +167,14 @@ type Version struct {
 	// in UTC. It does not order versions.
 	Timestamp   Time `json:"timestamp"`
 	IsTombstone bool `json:"is_tombstone"`
-	// Expires is when the value ends. It is missing if the value never ends.
+	// Expires is when the value expires. It is missing if the value never expires.
 	Expires Time `json:"expires,omitzero"`
-	// IsDropped says that the value has ended, and that this copy has no data any more.
+	// IsDropped says that the value has expired, and that this copy has no data any more.
 	IsDropped bool `json:"is_dropped,omitempty"`
 	// Kind is "part" for a part of a set or map, "count" for one that counts, "end" for a tombstone that says when a life
-	// ends, and missing for a value.
+	// expires, and missing for a value.
 	Kind string `json:"kind,omitempty"`
-	// Life names the life of the key that a part, count or end belongs to. It has 16 hexadecimal digits.
+	// Life names the life of the key that a part, count or expiry belongs to. It has 16 hexadecimal digits.
 	Life string `json:"life,omitempty"`
 	// Born is when that life began, in Unix nanoseconds.
 	Born int64 `json:"born,omitempty,string"`

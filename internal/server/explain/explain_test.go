@@ -104,17 +104,17 @@ func TestExplainOfExpiredValues(t *testing.T) {
 		t.Errorf("the digests are %s and %s", full.Digest, dropped.Digest)
 	}
 	for i, want := range []struct {
-		ended, dropped bool
-		size           int
-		end            int64
+		expired, dropped bool
+		size             int
+		expiry           int64
 	}{{true, true, 0, 100}, {false, false, 1, 200}, {false, false, 1, 0}} {
 		got := dropped.Siblings[i]
-		if got.Ended != want.ended || got.Dropped != want.dropped || got.Bytes != want.size || got.Expires.IsZero() != (want.end == 0) ||
-			want.end != 0 && got.Expires.UnixNano() != want.end {
+		if got.Expired != want.expired || got.Dropped != want.dropped || got.Bytes != want.size || got.Expires.IsZero() != (want.expiry == 0) ||
+			want.expiry != 0 && got.Expires.UnixNano() != want.expiry {
 			t.Errorf("sibling %d is %+v; want %+v", i, got, want)
 		}
 	}
-	if first := full.Siblings[0]; !first.Ended || first.Dropped || first.Bytes != 1 {
+	if first := full.Siblings[0]; !first.Expired || first.Dropped || first.Bytes != 1 {
 		t.Errorf("an expired value with its data is %+v", first)
 	}
 }

@@ -80,7 +80,7 @@ func setOf(set version.Siblings, now int64) Set {
 		v := &set.Versions[at]
 		out.Siblings[i] = Sibling{
 			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(), Expires: optionalTime(key.ExpiryOf(v)),
-			Tombstone: v.Tombstone, SetsEnd: v.Kind == version.Expiry, Ended: key.HasExpired(v, now), Dropped: v.Dropped, Bytes: len(v.Data),
+			Tombstone: v.Tombstone, SetsExpiry: v.Kind == version.Expiry, Expired: key.HasExpired(v, now), Dropped: v.Dropped, Bytes: len(v.Data),
 		}
 		if !v.WriteID.IsZero() {
 			out.Siblings[i].WriteID = v.WriteID.String()

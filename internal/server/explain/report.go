@@ -94,16 +94,16 @@ type Content struct {
 
 // Sibling is a sibling without its value.
 type Sibling struct {
-	Dot       Dot               `json:"dot"`
-	Clock     map[string]uint64 `json:"clock"` // the largest clock that covers no other sibling
-	Timestamp time.Time         `json:"timestamp"`
-	Tombstone bool              `json:"tombstone"`
-	Expires   time.Time         `json:"expires,omitzero"`   // when the value expires; absent if it never does
-	SetsEnd   bool              `json:"sets_end,omitempty"` // a tombstone that only records when other versions expire
-	Ended     bool              `json:"ended,omitempty"`    // the value has expired, by the clock of the node
-	Dropped   bool              `json:"dropped,omitempty"`  // the value has expired, and its data is removed
-	Bytes     int               `json:"bytes"`
-	WriteID   string            `json:"write_id,omitempty"`
+	Dot        Dot               `json:"dot"`
+	Clock      map[string]uint64 `json:"clock"` // the largest clock that covers no other sibling
+	Timestamp  time.Time         `json:"timestamp"`
+	Tombstone  bool              `json:"tombstone"`
+	Expires    time.Time         `json:"expires,omitzero"`   // when the value expires; absent if it never does
+	SetsExpiry bool              `json:"sets_end,omitempty"` // a tombstone that only records when other versions expire
+	Expired    bool              `json:"ended,omitempty"`    // the value has expired, by the clock of the node
+	Dropped    bool              `json:"dropped,omitempty"`  // the value has expired, and its data is removed
+	Bytes      int               `json:"bytes"`
+	WriteID    string            `json:"write_id,omitempty"`
 }
 
 // Dot names one write.

@@ -16,8 +16,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-// TestEndingValues checks when the values of puts end, and that reads show it.
-func TestEndingValues(t *testing.T) {
+// TestExpiringValues checks when the values of puts expire, and that reads show it.
+func TestExpiringValues(t *testing.T) {
 	f := &fake{result: core.Result{Code: core.CodeOK}}
 	kv, _ := start(t, f)
 	const hour = int64(time.Hour)

@@ -126,7 +126,7 @@ func (in *batchRequestJSON) parseLifetime(c *keyRequest) error {
 	if in.Expires != "" {
 		c.lifetime.Expires, expiresErr = parseExpires(in.Expires)
 	}
-	if c.Options.Expires, err = c.lifetime.End(time.Now()); err != nil {
+	if c.Options.Expires, err = c.lifetime.Expiry(time.Now()); err != nil {
 		err = rules.Invalidf("%v", err)
 	}
 	return cmp.Or(ttlErr, expiresErr, err)

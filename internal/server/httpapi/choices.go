@@ -16,7 +16,7 @@ const siblingsBuffer = 64 << 10
 //
 //	{"context":"…","siblings":[{"data":"base64","timestamp":"…"},…]}
 //
-// A sibling that ends also has expires.
+// A sibling that expires also has the field expires.
 //
 // It writes the JSON directly, because the answer may be much larger than one value. No
 // character needs an escape.

@@ -13,18 +13,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// ending returns a set with a value for each time at which it ends, in Unix nanoseconds; 0: never.
-func ending(ends ...int64) (s version.Siblings) {
-	for i, end := range ends {
-		s, _ = s.Put(version.Clock{}, actorOf("n1"), version.Write{Timestamp: int64(i + 1), Expires: end, Data: []byte{byte('a' + i)}})
+// expiring returns a set with a value for each time at which it expires, in Unix nanoseconds; 0: never.
+func expiring(expiries ...int64) (s version.Siblings) {
+	for i, expires := range expiries {
+		s, _ = s.Put(version.Clock{}, actorOf("n1"), version.Write{Timestamp: int64(i + 1), Expires: expires, Data: []byte{byte('a' + i)}})
 	}
 	return s
 }
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// expiryOf returns the end that a put with this query has, or the message of the error.
-func expiryOf(t *testing.T, query string) (end time.Time, refused string) {
+// expiryOf returns the expiry that a put with this query has, or the message of the error.
+func expiryOf(t *testing.T, query string) (expires time.Time, refused string) {
 	t.Helper()
 	f := &fake{result: core.Result{Code: core.CodeOK}}
 	w := call(t, f, http.MethodPut, "/v1/kv/k?"+query, "v")
@@ -32,7 +32,7 @@ func expiryOf(t *testing.T, query string) (end time.Time, refused string) {
 		if f.asked != nil {
 			t.Errorf("%s: the backend was asked", query)
 		}
-		return end, errorOf(t, w.Body.Bytes()).Message
+		return expires, errorOf(t, w.Body.Bytes()).Message
 	}
 	wantStatus(t, w, http.StatusNoContent)
 	return time.Unix(0, f.asked.Options.Expires), ""
@@ -44,9 +44,9 @@ func TestTTL(t *testing.T) {
 		"1ns": 1, "36500d": 36500 * 24 * time.Hour,
 	} {
 		before := time.Now()
-		end, refused := expiryOf(t, "ttl="+url.QueryEscape(value))
-		if refused != "" || end.Before(before.Add(want)) || end.After(time.Now().Add(want)) {
-			t.Errorf("%q: it ends after %v, %s", value, end.Sub(before), refused)
+		expires, refused := expiryOf(t, "ttl="+url.QueryEscape(value))
+		if refused != "" || expires.Before(before.Add(want)) || expires.After(time.Now().Add(want)) {
+			t.Errorf("%q: it ends after %v, %s", value, expires.Sub(before), refused)
 		}
 	}
 	for _, value := range []string{"", "30", "0", "0s", "0d", "-1h", "-7d", "soon", "7 d", "d", "36501d", "99999999999999999999d", "900000h", "1e9h"} {
@@ -63,8 +63,8 @@ func TestExpires(t *testing.T) {
 		day.In(time.FixedZone("", 3600)).Format(time.RFC3339), itoa(day.Unix()), " " + itoa(day.Unix()),
 	} {
 		for _, query := range []string{url.QueryEscape(value), strings.ReplaceAll(value, " ", "%20")} { // a plus means a space
-			if end, refused := expiryOf(t, "expires="+query); refused != "" || !end.Equal(day) {
-				t.Errorf("%q: it ends at %v, %s; want %v", query, end, refused, day)
+			if expires, refused := expiryOf(t, "expires="+query); refused != "" || !expires.Equal(day) {
+				t.Errorf("%q: it ends at %v, %s; want %v", query, expires, refused, day)
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func TestExpires(t *testing.T) {
 	}
 }
 
-func TestOnlyPutsEnd(t *testing.T) {
+func TestOnlyPutsExpire(t *testing.T) {
 	for _, method := range []string{"GET", "DELETE"} {
 		f := &fake{}
 		w := call(t, f, method, "/v1/kv/k?ttl=1h", "", HeaderContext, token("k", version.DotClock(dot(1))))
@@ -93,24 +93,24 @@ func TestOnlyPutsEnd(t *testing.T) {
 	}
 }
 
-// A get says when a value ends.
-func TestEndIsShown(t *testing.T) {
-	const end = 1_900_000_000_123_456_789
-	w := call(t, &fake{result: found(ending(end))}, "GET", "/v1/kv/k", "")
+// A get says when a value expires.
+func TestExpiryIsShown(t *testing.T) {
+	const expires = 1_900_000_000_123_456_789
+	w := call(t, &fake{result: found(expiring(expires))}, "GET", "/v1/kv/k", "")
 	if got := w.Header().Get(HeaderExpires); got != "2030-03-17T17:46:40.123456789Z" {
 		t.Errorf("%s is %q", HeaderExpires, got)
 	}
-	w = call(t, &fake{result: found(ending(0))}, "GET", "/v1/kv/k", "")
+	w = call(t, &fake{result: found(expiring(0))}, "GET", "/v1/kv/k", "")
 	if _, given := w.Header()[HeaderExpires]; given {
 		t.Errorf("a value that never ends has %s", HeaderExpires)
 	}
-	w = call(t, &fake{result: found(ending(end, 0))}, "GET", "/v1/kv/k", "")
+	w = call(t, &fake{result: found(expiring(expires, 0))}, "GET", "/v1/kv/k", "")
 	const want = `[{"data":"YQ==","timestamp":"1970-01-01T00:00:00.000000001Z","expires":"2030-03-17T17:46:40.123456789Z"},` +
 		`{"data":"Yg==","timestamp":"1970-01-01T00:00:00.000000002Z"}]`
 	if w.Code != http.StatusMultipleChoices || !strings.Contains(w.Body.String(), want) {
 		t.Errorf("%d: %s", w.Code, w.Body)
 	}
-	w = call(t, &fake{result: found(expiry.ReadAt(ending(end), end))}, "GET", "/v1/kv/k", "")
+	w = call(t, &fake{result: found(expiry.ReadAt(expiring(expires), expires))}, "GET", "/v1/kv/k", "")
 	if w.Code != http.StatusNotFound || w.Header().Get(HeaderContext) == "" {
 		t.Errorf("an ended value: %d %v", w.Code, w.Header())
 	}

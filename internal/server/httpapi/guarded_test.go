@@ -63,14 +63,14 @@ func TestConditionsOfGuardedWrites(t *testing.T) {
 	}
 }
 
-func TestGuardedValueEnds(t *testing.T) {
+func TestGuardedValueExpires(t *testing.T) {
 	f, before := withGuardedValue(core.CodeOK, types.Value), time.Now()
 	wantStatus(t, call(t, f, http.MethodPut, "/v1/guarded/k?ttl=1h", "ann"), http.StatusNoContent)
 	v := f.asked.Guarded.Write.Value
 	if from := time.Unix(0, v.Expires).Add(-time.Hour); string(v.Data) != "ann" || from.Before(before) || from.After(time.Now()) {
 		t.Errorf("the backend got %+v", v)
 	}
-	// The write may keep the end of a version that has just ended. Then it is the condition that fails.
+	// The write may keep the expiry of a version that has just expired. Then it is the condition that fails.
 	wantStatus(t, call(t, f, http.MethodPut, "/v1/guarded/k?expires=5", "ann", "If-Match", "42"), http.StatusNoContent)
 }
 

@@ -91,7 +91,7 @@ func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 		return p, err
 	}
 	q.Options = p.options
-	if q.Options.Expires, err = p.lifetime.End(time.Now()); err != nil {
+	if q.Options.Expires, err = p.lifetime.Expiry(time.Now()); err != nil {
 		return p, rules.Invalidf("%v", err)
 	}
 	if err := parseHeaders(q, r.Header); err != nil {

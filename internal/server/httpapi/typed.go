@@ -46,8 +46,8 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	}
 	h := head{}
 	h.result(q, &result)
-	if ends := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && ends != 0 {
-		h.time(HeaderExpires, ends)
+	if expires := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && expires != 0 {
+		h.time(HeaderExpires, expires)
 	}
 	h.setIn(w.Header())
 	if result.Code != core.CodeOK {

@@ -18,8 +18,8 @@ func expiryCommands() []command {
 	}
 }
 
-// removeAt deletes the key because an end is past. It is for then. A node with a wrong clock refuses that.
-func (r *request) removeAt(e syntax.End, previous bool) {
+// removeAt deletes the key because an expiry is past. It is for then. A node with a wrong clock refuses that.
+func (r *request) removeAt(e syntax.Expiry, previous bool) {
 	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous, ByClock: e.At != syntax.Past}})
 }
 
@@ -39,7 +39,7 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Context: r.result.Context, HasContext: true, Options: core.Options{Typed: true}})
 }
 
-// expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later end counts.
+// expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later expiry counts.
 func expire(u syntax.Unit) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
 		only, line := syntax.ParseConditions(args[3:])
@@ -47,7 +47,7 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 			c.fail(line)
 			return
 		}
-		e, line := syntax.ParseAnyEnd(args[2], u, c.command.name, now())
+		e, line := syntax.ParseAnyExpiry(args[2], u, c.command.name, now())
 		if line != "" {
 			c.fail(line)
 			return
@@ -66,7 +66,7 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 			case !only.Allow(types.ExpiryOf(r.result.Set, now()), e.At):
 			case !e.IsPast(now()):
 				r.then = func(r *request) { r.found = r.result.Number > 0 }
-				r.end(e.At, false)
+				r.setExpiry(e.At, false)
 			case previous:
 				r.then = func(r *request) { r.found = r.typ() != types.None }
 				r.removeAt(e, true)
@@ -87,13 +87,13 @@ func (c *call) extend(at int64) {
 	r.start(&r.Request)
 }
 
-// persist replies 1 if the key still had an end when it was changed. Another client may have removed it since the read.
+// persist replies 1 if the key still had an expiry when it was changed. Another client may have removed it since the read.
 func persist(c *call, _ [][]byte) {
-	hasEnd := func(r *request) bool { return types.ExpiryOf(r.result.Set, now()) != 0 }
+	hasExpiry := func(r *request) bool { return types.ExpiryOf(r.result.Set, now()) != 0 }
 	c.read(func(r *request) {
-		if hasEnd(r) {
-			r.then = func(r *request) { r.found = r.result.Number > 0 && (!r.hasPrevious() || hasEnd(r)) }
-			r.end(0, true)
+		if hasExpiry(r) {
+			r.then = func(r *request) { r.found = r.result.Number > 0 && (!r.hasPrevious() || hasExpiry(r)) }
+			r.setExpiry(0, true)
 		}
 	})
 	c.reply = replyFound
@@ -131,7 +131,7 @@ func getex(c *call, args [][]byte) {
 			r.removeAt(e, previous)
 		default:
 			r.then = changed
-			r.end(e.At, true)
+			r.setExpiry(e.At, true)
 		}
 	})
 	c.reply = func(_ *call, w *writer) { writeVersion(w, before) }

@@ -46,8 +46,8 @@ func (c *call) write(key []byte, s *types.Snapshot) bool {
 	for _, u := range updatesFor(s, c.session.server.Limits.MaxValueBytes) {
 		ok = c.step(key, func(r *request) { r.update(u) })
 	}
-	if s.Expires != 0 { // last, because fields that were written after the end would begin a key that has none
-		ok = c.step(key, func(r *request) { r.end(s.Expires, false) })
+	if s.Expires != 0 { // last, because fields that were written after the expiry would begin a key that has none
+		ok = c.step(key, func(r *request) { r.setExpiry(s.Expires, false) })
 	}
 	return ok
 }

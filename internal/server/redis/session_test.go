@@ -190,7 +190,7 @@ func TestErrorsAreOneLine(t *testing.T) {
 	c.want("+PONG", "PING")
 }
 
-// Every node answers with the same one of several siblings, and the next write replaces all of them. An end does not.
+// Every node answers with the same one of several siblings, and the next write replaces all of them. An expiry does not.
 func TestSiblings(t *testing.T) {
 	n := startNode(t, nil)
 	c := connect(t, n.Addr())

@@ -135,15 +135,15 @@ func withValue(value string, expires int64) core.Result {
 	return core.Result{Code: core.CodeOK, Set: set, Number: 1}
 }
 
-// withLargeMap returns a result with a map that has an end, and is too large for one update.
+// withLargeMap returns a result with a map that has an expiry, and is too large for one update.
 func withLargeMap() core.Result {
 	large := make([]byte, 60)
 	fill := types.Update{Type: types.Map, Changes: []types.Change{
 		{Action: types.Put, Field: []byte("f"), Value: large}, {Action: types.Put, Field: []byte("g"), Value: large},
 	}}
 	filled, _ := fill.Apply(version.Siblings{}, testStamp())
-	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, testStamp())
-	return core.Result{Code: core.CodeOK, Set: ending.Set}
+	expiring, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, testStamp())
+	return core.Result{Code: core.CodeOK, Set: expiring.Set}
 }
 
 // RENAME makes one request at a time, deletes the old key last, and makes none after one has failed.

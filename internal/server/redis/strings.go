@@ -47,21 +47,21 @@ func getset(c *call, args [][]byte) { c.store(args[2], syntax.SetOptions{Get: tr
 // store starts to write a value, and replies as SET does.
 func (c *call) store(value []byte, o syntax.SetOptions) {
 	if !o.Get && !o.KeepTTL {
-		if o.End.IsPast(now()) {
+		if o.Expiry.IsPast(now()) {
 			c.delete()
 		} else {
-			c.add(c.key).put(value, o.End.At)
+			c.add(c.key).put(value, o.Expiry.At)
 		}
 		return
 	}
 	data := bytes.Clone(value)
 	write := func(r *request) {
-		expires := o.End.At
+		expires := o.Expiry.At
 		if o.KeepTTL && r.typ() != types.None {
 			expires = types.ExpiryOf(r.result.Set, now())
 		}
-		if o.End.IsPast(now()) {
-			r.removeAt(o.End, o.Get)
+		if o.Expiry.IsPast(now()) {
+			r.removeAt(o.Expiry, o.Get)
 		} else {
 			r.replace(data, expires, o.Get)
 		}
@@ -95,12 +95,12 @@ func (c *call) delete() {
 
 func setWithTTL(u syntax.Unit) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
-		end, line := syntax.ParseEnd(args[2], u, c.command.name, now())
+		expires, line := syntax.ParseExpiry(args[2], u, c.command.name, now())
 		if line != "" {
 			c.fail(line)
 			return
 		}
-		c.store(args[3], syntax.SetOptions{End: end})
+		c.store(args[3], syntax.SetOptions{Expiry: expires})
 	}
 }
 

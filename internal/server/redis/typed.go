@@ -46,11 +46,11 @@ func (r *request) update(u types.Update) {
 	r.start(&r.Request)
 }
 
-// end changes when the key of the request ends. If previous is set, the next result has the key as it was just before that.
-func (r *request) end(at int64, previous bool) {
+// setExpiry changes when the key of the request expires. If previous is set, the next result has the key as it was just before that.
+func (r *request) setExpiry(at int64, previous bool) {
 	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: types.ExpireUpdate(), Options: core.Options{Expires: at, Previous: previous}})
 }
 
-// hasPrevious reports whether the result of end has the key as it was. Nodes of release d80f058e do not return it, and
+// hasPrevious reports whether the result of expire has the key as it was. Nodes of release d80f058e do not return it, and
 // neither does a node that has recognized the request as a repeated one.
 func (r *request) hasPrevious() bool { return len(r.result.Set.Versions) > 0 }

@@ -87,7 +87,7 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 				case f == present:
 					out.Present++
 				case f == expired:
-					out.Ended++
+					out.Expired++
 				}
 				mu.Unlock()
 			}

@@ -18,12 +18,12 @@ func ReadExpiry(q *core.Request, database uint8) {
 
 // SetExpiry makes q give its key a lifetime from now on, or returns a *Refused. The database is 0 for an ordinary key.
 func SetExpiry(q *core.Request, database uint8, l contract.Lifetime, now time.Time) error {
-	end, err := l.End(now)
+	expires, err := l.Expiry(now)
 	q.Options.OnlyExpiry = true
 	if database == 0 {
-		q.Op, q.Update, q.Options.Expires = core.OpUpdate, types.ExpireUpdate(), end
+		q.Op, q.Update, q.Options.Expires = core.OpUpdate, types.ExpireUpdate(), expires
 	} else {
-		write := core.GuardedWrite{Value: core.GuardedValue{Expires: end, TTL: l.TTL}}
+		write := core.GuardedWrite{Value: core.GuardedValue{Expires: expires, TTL: l.TTL}}
 		q.Op, q.Guarded = core.OpGuardedWrite, &core.Guarded{Database: database, Write: write}
 	}
 	if err != nil {

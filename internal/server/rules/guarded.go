@@ -29,17 +29,17 @@ func IfVersion(version uint64) core.GuardedWrite {
 	return core.GuardedWrite{If: core.IfVersion, Version: version}
 }
 
-// SetGuardedValue makes w a put of a value that has a lifetime from now on, or returns a *Refused. With IfVersion the end
-// may be past: the write may keep the end of that version, and fails anyway if the version has ended.
+// SetGuardedValue makes w a put of a value that has a lifetime from now on, or returns a *Refused. With IfVersion the expiry
+// may be past: the write may keep the expiry of that version, and fails anyway if the version has expired.
 func SetGuardedValue(w *core.GuardedWrite, data []byte, l contract.Lifetime, now time.Time) error {
 	if w.If == core.IfVersion && l.Expires.Unix() > 0 && !l.Expires.After(now) {
 		now = l.Expires.Add(-1)
 	}
-	end, err := l.End(now)
+	expires, err := l.Expiry(now)
 	if err != nil {
 		return Invalidf("%v", err)
 	}
-	w.Value = core.GuardedValue{Type: types.Value, Data: data, Expires: end, TTL: l.TTL}
+	w.Value = core.GuardedValue{Type: types.Value, Data: data, Expires: expires, TTL: l.TTL}
 	return nil
 }
 

@@ -163,7 +163,7 @@ type walk struct {
 	backend  Backend
 	query    *KeysQuery
 	layout   *ring.Layout // any one, because the number of partitions never changes
-	now      int64        // Unix nanoseconds; values that have ended before do not exist
+	now      int64        // Unix nanoseconds; values that have expired before do not exist
 	until    time.Time    // when the page ends
 	deadline time.Time    // of all requests
 	room     room         // for further keys in the page

@@ -154,7 +154,7 @@ func TestPagesOfLongKeys(t *testing.T) {
 	}
 }
 
-// Keys that are deleted or have ended are not listed.
+// Keys that are deleted or have expired are not listed.
 func TestListedKeysExist(t *testing.T) {
 	b := newLister(t, 4, "lives")
 	now := time.Now().UnixNano()

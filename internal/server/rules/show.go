@@ -11,7 +11,7 @@ type Shown struct {
 	Data      []byte        // immutable
 	Clock     version.Clock // covers all siblings with these bytes
 	Timestamp int64         // of the latest of these siblings, in Unix nanoseconds
-	Expires   int64         // when the last of these siblings ends, in Unix nanoseconds; 0: never
+	Expires   int64         // when the last of these siblings expires, in Unix nanoseconds; 0: never
 }
 
 // Show appends the values of a set, as clients see them, to out. It omits tombstones. It

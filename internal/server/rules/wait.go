@@ -77,21 +77,21 @@ func (w *Waiter) readKey(ctx context.Context, q *core.Request, do func(*core.Req
 		next = pollInterval
 	}
 	r = do(new(*q))
-	if ends := firstEnd(&r); ends != 0 {
-		next = min(next, max(endPause, time.Until(time.Unix(0, ends))))
+	if expires := firstExpiry(&r); expires != 0 {
+		next = min(next, max(endPause, time.Until(time.Unix(0, expires))))
 	}
 	return r, next
 }
 
-// firstEnd returns when the first value of a get expires, in Unix nanoseconds, or 0 if none does.
-func firstEnd(r *core.Result) (ends int64) {
+// firstExpiry returns when the first value of a get expires, in Unix nanoseconds, or 0 if none does.
+func firstExpiry(r *core.Result) (expires int64) {
 	if r.Guarded != nil {
 		return r.Guarded.Expires
 	}
 	for _, v := range r.Set.Live() {
-		if v.Expires != 0 && (ends == 0 || v.Expires < ends) {
-			ends = v.Expires
+		if v.Expires != 0 && (expires == 0 || v.Expires < expires) {
+			expires = v.Expires
 		}
 	}
-	return ends
+	return expires
 }

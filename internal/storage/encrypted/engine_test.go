@@ -204,7 +204,7 @@ func TestRanges(t *testing.T) {
 		key, p := core.NewKey(fmt.Sprint("key ", i)), ring.Partition(i%4)
 		records := [][]byte{
 			key.Data(), key.Hint(), core.TreeKey(p), core.HintTallyKey(p), core.ControlKey(fmt.Sprint(i)),
-			core.DueKey(p, core.DueEnd, int64(i%7), key.Data()), core.DueKey(p, core.DueClock, 0, key.Hint()), core.DueKey(p, core.DueMark, 0, nil),
+			core.DueKey(p, core.DueDrop, int64(i%7), key.Data()), core.DueKey(p, core.DueClock, 0, key.Hint()), core.DueKey(p, core.DueMark, 0, nil),
 			core.NewGuardedKey(1, key).Data(), core.NewGuardedKey(core.MaxDatabase, key).Data(), core.TenureKey(p),
 		}
 		for _, k := range records {
@@ -216,7 +216,7 @@ func TestRanges(t *testing.T) {
 		add(core.DataRange(key.Position()>>3, key.Position()))
 		add(core.HintRange(key.Position()>>3, key.Position()))
 		add(core.GuardedRange(key.Position()>>3, key.Position()))
-		add(core.DueRange(p, core.DueEnd, int64(i%7), int64(i%5+3)))
+		add(core.DueRange(p, core.DueDrop, int64(i%7), int64(i%5+3)))
 	}
 	for range 3000 {
 		from, to := bounds[rng.IntN(len(bounds))], bounds[rng.IntN(len(bounds))]

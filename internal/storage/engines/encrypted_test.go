@@ -80,8 +80,8 @@ func secretBatch(rng *rand.Rand, n int) []core.Write {
 	return []core.Write{
 		{Key: key.Data(), Value: value},
 		{Key: key.Hint(), Value: value},
-		{Key: core.DueKey(1, core.DueEnd, int64(n), key.Data())},
-		{Key: core.DueKey(1, core.DueEnd, int64(n-1), key.Data()), Delete: true},
+		{Key: core.DueKey(1, core.DueDrop, int64(n), key.Data())},
+		{Key: core.DueKey(1, core.DueDrop, int64(n-1), key.Data()), Delete: true},
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 // WithApplications adds visitors to a plan, and a network partition for most of their visits.
 func (p *Plan) WithApplications() *Plan {
 	rng := core.Stream(p.Seed, "sim/applications")
-	for at := time.Duration(0); at+visitLength+longTTL+endsBefore <= p.Length; at += visitLength {
+	for at := time.Duration(0); at+visitLength+longTTL+expiryMargin <= p.Length; at += visitLength {
 		p.Visitors += visitorsAtOnce
 		f := Fault{At: at + pick(rng, 0, drawTime(rng, visitLength/2)), For: drawTime(rng, pick(rng, visitorTTL, 4*visitorTTL)), Kind: Halves, Nodes: 0b1010101}
 		if p.Datacentres != nil {
@@ -94,7 +94,7 @@ func (v *visitor) send(o *operation) {
 }
 
 // expire sets the TTL anew.
-func (v *visitor) expire() *operation { return onlyIfExists(v.end(v.drawExpiry(), false)) }
+func (v *visitor) expire() *operation { return onlyIfExists(v.setExpiry(v.drawExpiry(), false)) }
 
 // sliding lets a request set the TTL anew: in the same step, or in a second request as with Redis.
 func (v *visitor) sliding(o *operation) *operation {

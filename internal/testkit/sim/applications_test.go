@@ -39,7 +39,7 @@ func (s *cart) put(c *client, product string) {
 }
 
 func (s *cart) expire(c *client, after time.Duration) {
-	s.do(c, func(d *drawing) *operation { return d.end(s.now+after, false) })
+	s.do(c, func(d *drawing) *operation { return d.setExpiry(s.now+after, false) })
 }
 
 // extendInCut fills the cart, extends its TTL in eu during a cut, and waits until it looks expired in us.

@@ -128,7 +128,7 @@ func (c durabilityChecker) checkKeptRemoved(p *process, kept *keptRecords) {
 	c.verify(func() {
 		c.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) {
 			for _, v := range set.Versions {
-				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !expiry.IsGone(set, int64(epoch+c.endedBy())) {
+				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !expiry.IsGone(set, int64(epoch+c.expiredBy())) {
 					c.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
 				}
 			}

@@ -195,10 +195,10 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 		c.fail("convergence", "%d of %d owners have %s", len(copies), l.OwnerCount(), k.key)
 		return
 	}
-	// An owner that has missed a delete removes a value that has ended beside the deleted one. The others keep it. An owner
+	// An owner that has missed a delete removes a value that has expired beside the deleted one. The others keep it. An owner
 	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
-		set = expiry.WithoutExpired(set, int64(epoch+c.endedBy())).Shape()
+		set = expiry.WithoutExpired(set, int64(epoch+c.expiredBy())).Shape()
 		set.Versions = slices.DeleteFunc(set.Versions, k.isOfRemovedLife)
 		return set
 	}

@@ -161,7 +161,7 @@ func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
 			m.Ended = last
 		}
 	}
-	if m.ChangesTTL() && !slices.ContainsFunc(wr.mints, func(n int) bool { return k.mints[n].setsEnd || !k.mints[n].tombstone }) {
+	if m.ChangesTTL() && !slices.ContainsFunc(wr.mints, func(n int) bool { return k.mints[n].setsExpiry || !k.mints[n].tombstone }) {
 		m.Expiry = 0 // a removal has left nothing that could expire
 	}
 	lost := slices.ContainsFunc(wr.mints, k.mixed.lost.Has) || len(wr.mints) == 0 && !wr.covered.And(k.mixed.lost).IsEmpty()

@@ -47,7 +47,7 @@ func (c replicaChecker) checkKey(all []datacentreLayout, k *keyHistory, copies [
 	}
 	c.checkLost(k, must.Minus(past))
 	must = must.Minus(k.lost)
-	c.history.checkNotRemoved("the final merge", k, shown.Minus(k.endedIn(final, c.now)))
+	c.history.checkNotRemoved("the final merge", k, shown.Minus(k.expiredIn(final, c.now)))
 	c.history.checkSiblings("the final merge", k, shown, must)
 	c.emit(keyMerged{k, &final, shown, past})
 	for _, l := range all {

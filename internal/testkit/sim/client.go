@@ -35,7 +35,7 @@ type workload struct {
 type client struct {
 	index       int
 	rng         *rand.Rand
-	ends        *rand.Rand // draws when values end
+	expiries    *rand.Rand // draws when values expire
 	seen        *rand.Rand // draws which gets must cover what the client has seen
 	pipelined   bool
 	outstanding int
@@ -112,7 +112,7 @@ func newClient(p *Plan, i int) *client {
 	stream := func(name string) *rand.Rand { return core.Stream(p.Seed, "sim/"+name+"/"+string(rune('a'+i))) }
 	return &client{
 		index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
-		rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
+		rng: stream("client"), expiries: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
 		restores: stream("restores"), ranges: stream("ranges"),
 	}
 }
@@ -314,7 +314,7 @@ func (c *client) newWrite(w *world, k *keyHistory, remove bool) *operation {
 		}
 		wr.value = audit.NewValue(wr.number, k.key, padding)
 		if !w.healing {
-			o.options.Expires = expiresOf(w.load.drawEnd(c.ends))
+			o.options.Expires = expiresOf(w.load.drawExpiry(c.expiries))
 		}
 	}
 	if remove || k.isTyped() || c.rng.Float64() >= w.plan.ZeroIDShare {

@@ -56,14 +56,14 @@ func commands() []command {
 		{"Keys", 1, nil, (*drawing).list},
 		{"Put", 2, value, func(d *drawing) *operation { return d.put(nil, 0) }},
 		{"Put with a context", 3, value, func(d *drawing) *operation { return d.put(d.context(), 0) }},
-		{"Put with a context and an end", 1, value, func(d *drawing) *operation { return d.put(d.context(), d.drawEnd()) }},
+		{"Put with a context and an end", 1, value, func(d *drawing) *operation { return d.put(d.context(), d.drawExpiry()) }},
 		{"Delete with a context", 1, nil, (*drawing).remove},
 		{"SET", 3, values, func(d *drawing) *operation { return d.overwrite(0, false) }},
-		{"SET EX", 2, values, func(d *drawing) *operation { return d.overwrite(d.drawEnd(), false) }},
+		{"SET EX", 2, values, func(d *drawing) *operation { return d.overwrite(d.drawExpiry(), false) }},
 		{"SET GET", 2, values, func(d *drawing) *operation {
-			return d.after(d.c.get(d.w, d.k), func(*core.Result) *operation { return d.overwrite(d.drawEnd(), true) })
+			return d.after(d.c.get(d.w, d.k), func(*core.Result) *operation { return d.overwrite(d.drawExpiry(), true) })
 		}},
-		{"SET KEEPTTL", 1, values, (*drawing).keepEnd},
+		{"SET KEEPTTL", 1, values, (*drawing).keepExpiry},
 		{"Delete with overwrite", 1, nil, func(d *drawing) *operation { return d.removeAll(false) }},
 		{"DEL", 1, nil, (*drawing).del},
 		{"GETDEL", 1, values, func(d *drawing) *operation {
@@ -75,22 +75,22 @@ func commands() []command {
 		{"HSET", 6, hash, func(d *drawing) *operation { return d.putFields(d.fields()...) }},
 		{"HINCRBY", 8, []keyKind{countersKey}, func(d *drawing) *operation { return d.add(types.Map, d.field()) }},
 		{"HDEL", 3, hash, func(d *drawing) *operation { return d.removeFields(types.Map, d.fields()...) }},
-		{"Add with a TTL", 2, counter, func(d *drawing) *operation { return d.withEnd(d.add(types.Value, "")) }},
-		{"Add members with a TTL", 2, set, func(d *drawing) *operation { return d.withEnd(d.addMembers(d.fields()...)) }},
-		{"Remove members with a TTL", 1, set, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Set, d.fields()...)) }},
-		{"Put fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.putFields(d.fields()...)) }},
-		{"Add to a field with a TTL", 1, []keyKind{countersKey}, func(d *drawing) *operation { return d.withEnd(d.add(types.Map, d.field())) }},
-		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Map, d.fields()...)) }},
-		{"Set the expiry", 1, nil, func(d *drawing) *operation { return d.end(pick(d.rng, d.drawEnd(), 0), false) }},
-		{"EXPIRE", 2, nil, func(d *drawing) *operation { return onlyIfExists(d.end(d.drawEnd(), false)) }},
+		{"Add with a TTL", 2, counter, func(d *drawing) *operation { return d.withExpiry(d.add(types.Value, "")) }},
+		{"Add members with a TTL", 2, set, func(d *drawing) *operation { return d.withExpiry(d.addMembers(d.fields()...)) }},
+		{"Remove members with a TTL", 1, set, func(d *drawing) *operation { return d.withExpiry(d.removeFields(types.Set, d.fields()...)) }},
+		{"Put fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withExpiry(d.putFields(d.fields()...)) }},
+		{"Add to a field with a TTL", 1, []keyKind{countersKey}, func(d *drawing) *operation { return d.withExpiry(d.add(types.Map, d.field())) }},
+		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withExpiry(d.removeFields(types.Map, d.fields()...)) }},
+		{"Set the expiry", 1, nil, func(d *drawing) *operation { return d.setExpiry(pick(d.rng, d.drawExpiry(), 0), false) }},
+		{"EXPIRE", 2, nil, func(d *drawing) *operation { return onlyIfExists(d.setExpiry(d.drawExpiry(), false)) }},
 		{"EXPIRE XX", 1, nil, func(d *drawing) *operation {
-			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd(), false) }))
+			return d.after(d.read(), d.ifExists(func() *operation { return d.setExpiry(d.drawExpiry(), false) }))
 		}},
 		{"GETEX", 1, values, func(d *drawing) *operation {
-			return d.after(d.c.get(d.w, d.k), d.ifExists(func() *operation { return d.end(d.drawEnd(), true) }))
+			return d.after(d.c.get(d.w, d.k), d.ifExists(func() *operation { return d.setExpiry(d.drawExpiry(), true) }))
 		}},
 		{"PERSIST", 1, nil, func(d *drawing) *operation {
-			return d.after(d.read(), d.ifEnds(func() *operation { return d.end(0, true) }))
+			return d.after(d.read(), d.ifExpires(func() *operation { return d.setExpiry(0, true) }))
 		}},
 	}
 }
@@ -167,8 +167,8 @@ func (d *drawing) ifExists(next func() *operation) func(*core.Result) *operation
 	}
 }
 
-// ifEnds returns next if a read has found something that ends.
-func (d *drawing) ifEnds(next func() *operation) func(*core.Result) *operation {
+// ifExpires returns next if a read has found something that expires.
+func (d *drawing) ifExpires(next func() *operation) func(*core.Result) *operation {
 	return func(r *core.Result) *operation {
 		if types.ExpiryOf(r.Set, d.wall()) == 0 {
 			return nil
@@ -187,21 +187,21 @@ func (d *drawing) context() *clientContext {
 	return d.k.contexts[d.rng.IntN(len(d.k.contexts))]
 }
 
-// drawEnd draws when a key ends: soon, or after the run.
-func (d *drawing) drawEnd() time.Duration {
+// drawExpiry draws when a key expires: soon, or after the run.
+func (d *drawing) drawExpiry() time.Duration {
 	if d.rng.IntN(2) == 0 {
-		return d.w.plan.Warmup + d.w.plan.Length + farEnd
+		return d.w.plan.Warmup + d.w.plan.Length + farExpiry
 	}
-	ends := d.w.now + drawTime(d.rng, pick(d.rng, 2*time.Second, 30*time.Second, 10*time.Minute))
-	if ends > d.w.plan.Warmup+d.w.plan.Length-endsBefore {
-		return d.w.plan.Warmup + d.w.plan.Length + farEnd
+	expires := d.w.now + drawTime(d.rng, pick(d.rng, 2*time.Second, 30*time.Second, 10*time.Minute))
+	if expires > d.w.plan.Warmup+d.w.plan.Length-expiryMargin {
+		return d.w.plan.Warmup + d.w.plan.Length + farExpiry
 	}
-	return ends
+	return expires
 }
 
-// farEnd is how long after the end of the faults the last values end: after the checks, and before a clock that is 10
+// farExpiry is how long after the end of the faults the last values expire: after the checks, and before a clock that is 10
 // hours ahead.
-const farEnd = 3 * time.Hour
+const farExpiry = 3 * time.Hour
 
 func (d *drawing) read() *operation {
 	o := d.c.get(d.w, d.k)
@@ -309,33 +309,33 @@ func (d *drawing) hasCounted() bool {
 	return slices.ContainsFunc(d.k.mixed.writes, func(wr *write) bool { return wr.counts() && wr.outcome != audit.NotWritten })
 }
 
-func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
+func (d *drawing) put(context *clientContext, expires time.Duration) *operation {
 	if d.k.mixed.inTurn || d.hasCounted() && context != nil {
 		return nil
 	}
-	o := d.value(usermodel.Write{RemovesAll: true, ByContext: true, Expiry: ends})
+	o := d.value(usermodel.Write{RemovesAll: true, ByContext: true, Expiry: expires})
 	if o != nil {
 		o.write.context = context
 	}
 	return o
 }
 
-func (d *drawing) overwrite(ends time.Duration, previous bool) *operation {
-	o := d.value(usermodel.Write{RemovesAll: true, Expiry: ends})
+func (d *drawing) overwrite(expires time.Duration, previous bool) *operation {
+	o := d.value(usermodel.Write{RemovesAll: true, Expiry: expires})
 	if o != nil {
 		o.write.overwrite, o.options.Overwrite, o.options.Previous = true, true, previous
 	}
 	return o
 }
 
-// keepEnd replaces a value, and keeps its end.
-func (d *drawing) keepEnd() *operation {
+// keepExpiry replaces a value, and keeps its expiry.
+func (d *drawing) keepExpiry() *operation {
 	return d.after(d.c.get(d.w, d.k), func(r *core.Result) *operation {
-		ends := time.Duration(0)
+		expires := time.Duration(0)
 		if v := types.Newest(r.Set); v != nil && v.Expires != 0 {
-			ends = time.Duration(v.Expires) - epoch
+			expires = time.Duration(v.Expires) - epoch
 		}
-		return d.overwrite(ends, false)
+		return d.overwrite(expires, false)
 	})
 }
 
@@ -427,10 +427,10 @@ func (d *drawing) removeFields(typ types.Type, names ...string) *operation {
 	return d.update(change, typ, changes...)
 }
 
-// withEnd makes a change of a counter, set or map, which may be nil, also set when the key ends.
-func (d *drawing) withEnd(o *operation) *operation {
+// withExpiry makes a change of a counter, set or map, which may be nil, also set when the key expires.
+func (d *drawing) withExpiry(o *operation) *operation {
 	if o != nil {
-		o.expireAt(d.drawEnd())
+		o.expireAt(d.drawExpiry())
 	}
 	return o
 }
@@ -439,9 +439,9 @@ func (o *operation) expireAt(at time.Duration) {
 	o.write.change.Expiry, o.options.Expires = at, expiresOf(at)
 }
 
-// end sets when the key ends.
-func (d *drawing) end(ends time.Duration, previous bool) *operation {
-	o := d.update(usermodel.Write{Expiry: cmp.Or(ends, usermodel.Never)}, types.None, types.Change{Action: types.Expire})
+// setExpiry sets when the key expires.
+func (d *drawing) setExpiry(expires time.Duration, previous bool) *operation {
+	o := d.update(usermodel.Write{Expiry: cmp.Or(expires, usermodel.Never)}, types.None, types.Change{Action: types.Expire})
 	o.options.Previous = previous
 	return o
 }

@@ -272,7 +272,7 @@ func commandNames(reply string) (names []string) {
 }
 
 // recorder is a node that records what it is asked. The keys "set" and "map" have these types, and all others have a value.
-// Each has an end.
+// Each has an expiry.
 type recorder struct {
 	status core.ClusterStatus
 
@@ -311,8 +311,8 @@ func recordedKey(key string) version.Siblings {
 		return set
 	}
 	filled, _ := (&types.Update{Type: typ, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}}}).Apply(version.Siblings{}, s)
-	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, s)
-	return ending.Set
+	expiring, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, s)
+	return expiring.Set
 }
 
 // Begin implements redis.Backend.

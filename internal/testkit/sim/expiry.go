@@ -11,46 +11,46 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
 
-// endsBefore is the time before the end of the faults after which no value ends. So all owners have
-// dropped what has ended when the run is checked.
-const endsBefore = 3 * time.Minute
+// expiryMargin is the time before the end of the faults after which no value expires. So all owners have
+// dropped what has expired when the run is checked.
+const expiryMargin = 3 * time.Minute
 
-// drawExpiry chooses how many values end.
+// drawExpiry chooses how many values expire.
 func (p *Plan) drawExpiry(rng *rand.Rand) {
 	p.ExpiryShare = pick(rng, 0, 0.1, 0.4)
 }
 
-// drawEnd returns when a value ends that is written now, or 0 for never.
-func (w *workload) drawEnd(rng *rand.Rand) time.Duration {
-	ends := w.now + drawTime(rng, pick(rng, 2*time.Second, 30*time.Second, 10*time.Minute))
-	if rng.Float64() >= w.plan.ExpiryShare || ends > w.plan.Warmup+w.plan.Length-endsBefore {
+// drawExpiry returns when a value expires that is written now, or 0 for never.
+func (w *workload) drawExpiry(rng *rand.Rand) time.Duration {
+	expires := w.now + drawTime(rng, pick(rng, 2*time.Second, 30*time.Second, 10*time.Minute))
+	if rng.Float64() >= w.plan.ExpiryShare || expires > w.plan.Warmup+w.plan.Length-expiryMargin {
 		return 0
 	}
-	return ends
+	return expires
 }
 
-// expiresOf returns the Expires of a value that ends at a virtual time.
-func expiresOf(ends time.Duration) int64 {
-	if ends == 0 || ends == usermodel.Never {
+// expiresOf returns the Expires of a value that expires at a virtual time.
+func expiresOf(expires time.Duration) int64 {
+	if expires == 0 || expires == usermodel.Never {
 		return 0
 	}
-	return int64(epoch + ends)
+	return int64(epoch + expires)
 }
 
 // matches reports whether v is a copy of the version that was minted. A copy may have no data any more, and
-// a reader sees a value that has ended as a tombstone.
+// a reader sees a value that has expired as a tombstone.
 func (m *mint) matches(v *version.Version) bool {
 	switch {
 	case v.Dropped:
-		return v.Expires == expiresOf(m.ends)
-	case m.ends != 0 && v.Tombstone:
+		return v.Expires == expiresOf(m.expires)
+	case m.expires != 0 && v.Tombstone:
 		return !m.tombstone
 	}
 	return m.sum == versionSum(v)
 }
 
-// endedBy returns the latest end of a value that may have ended by the clock of a node that trusts it.
-func (w *facts) endedBy() time.Duration { return w.now + w.clockError() }
+// expiredBy returns the latest expiry of a value that may have expired by the clock of a node that trusts it.
+func (w *facts) expiredBy() time.Duration { return w.now + w.clockError() }
 
 // clockError returns how much too early or too late a value may expire.
 func (w *facts) clockError() time.Duration {
@@ -60,21 +60,21 @@ func (w *facts) clockError() time.Duration {
 	return 0
 }
 
-// stillNeeded returns those of some mints that were not removed, and have not ended.
+// stillNeeded returns those of some mints that were not removed, and have not expired.
 func (w *facts) stillNeeded(k *keyHistory, mints audit.Set) audit.Set {
-	return w.notEnded(k, mints.Minus(k.removed))
+	return w.notExpired(k, mints.Minus(k.removed))
 }
 
-// notEnded returns those of some mints that have not ended.
-func (w *facts) notEnded(k *keyHistory, mints audit.Set) audit.Set {
+// notExpired returns those of some mints that have not expired.
+func (w *facts) notExpired(k *keyHistory, mints audit.Set) audit.Set {
 	if mints.IsEmpty() {
 		return nil
 	}
-	return mints.Minus(k.ended(w.endedBy()))
+	return mints.Minus(k.expired(w.expiredBy()))
 }
 
 // readsByWrongClock reports whether a node may answer an operation by a wrong clock: it does not know that its clock is
-// wrong, or lists keys. Then values end earlier or later for the client (docs/runbook.md, "Wrong clocks").
+// wrong, or lists keys. Then values expire earlier or later for the client (docs/runbook.md, "Wrong clocks").
 func (w *facts) readsByWrongClock(p *process, o *operation) bool {
 	if p.skew.Abs() <= core.MaxClockError {
 		return false
@@ -83,11 +83,11 @@ func (w *facts) readsByWrongClock(p *process, o *operation) bool {
 		p.view.Clock.At(core.Now{Wall: w.wall(p), Mono: w.mono(p)}) != core.ClockWrong
 }
 
-// ended returns the mints whose values have ended by a time, and what they have replaced. Nodes may remove them from a
+// expired returns the mints whose values have expired by a time, and what they have replaced. Nodes may remove them from a
 // set without another version that has seen them.
-func (k *keyHistory) ended(by time.Duration) (gone audit.Set) {
+func (k *keyHistory) expired(by time.Duration) (gone audit.Set) {
 	for i := range k.mints {
-		if m := &k.mints[i]; m.ends != 0 && m.ends <= by {
+		if m := &k.mints[i]; m.expires != 0 && m.expires <= by {
 			gone.Add(i)
 			gone.AddAll(k.Replaced(i))
 		}
@@ -95,8 +95,8 @@ func (k *keyHistory) ended(by time.Duration) (gone audit.Set) {
 	return gone
 }
 
-// endedIn returns the mints of a set that have ended by a time, also by an end that a later write has given their key.
-func (k *keyHistory) endedIn(set version.Siblings, by time.Duration) (gone audit.Set) {
+// expiredIn returns the mints of a set that have expired by a time, also by an expiry that a later write has given their key.
+func (k *keyHistory) expiredIn(set version.Siblings, by time.Duration) (gone audit.Set) {
 	for _, v := range expiry.ReadAt(set, int64(epoch+by)).Versions {
 		if i, ok := k.At(v.Dot); ok && !v.IsLive() {
 			gone.Add(i)

@@ -100,7 +100,7 @@ type sentWrite struct {
 type guardedKey struct {
 	name     core.Key
 	database uint8
-	ends     bool // its values may have an end
+	expires  bool // its values may have an expiry
 	byWall   bool // a client has given it a TTL before all members had agreed on core.FormatAges
 	calls    []*guardedCall
 	holder   holder // if it is a lock
@@ -162,9 +162,9 @@ func (g *guardedRun) replaceKeys() {
 	g.retired, g.keys = append(g.retired, g.keys...), nil
 	for i := range g.w.plan.Guarded.Keys {
 		name := core.NewKey(fmt.Sprintf("g%d.%d", len(g.retired), i/2))
-		g.keys = append(g.keys, &guardedKey{name: name, database: uint8(1 + i%2), ends: g.rng.IntN(2) == 0})
+		g.keys = append(g.keys, &guardedKey{name: name, database: uint8(1 + i%2), expires: g.rng.IntN(2) == 0})
 	}
-	g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", len(g.retired))), database: 1, ends: true}
+	g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", len(g.retired))), database: 1, expires: true}
 	g.keys = append(g.keys, g.lock)
 	g.redis.replaceKeys()
 }
@@ -218,7 +218,7 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedVa
 		call.op = core.OpGuardedGet
 	case n < 28:
 		call.op = core.OpGuardedList
-	case n < 34 && k.ends:
+	case n < 34 && k.expires:
 		call.onlyExpiry, call.write.If = true, core.IfExists
 	case n < 48:
 		call.write = core.GuardedWrite{If: core.IfMissing, Value: value}
@@ -237,7 +237,7 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedVa
 		w.Above = seen.Version
 	case w.If == core.IfVersion && seen.Expires != 0 && rng.IntN(2) == 0:
 		w.Value.Expires = seen.Expires
-	case k.ends && rng.IntN(2) == 0:
+	case k.expires && rng.IntN(2) == 0:
 		call.lifetime = 1 + drawTime(rng, pick(rng, 50*time.Millisecond, 2*time.Second, time.Minute))
 		w.Value.TTL = pick(rng, call.lifetime, call.lifetime, 0) // otherwise the client names a point in time
 	}

@@ -77,20 +77,20 @@ const maxReplicas = 5
 
 // mint is one version. A write has several mints if several owners have executed it.
 type mint struct {
-	dot       version.Dot
-	write     *write
-	home      int           // whose owners had to answer the node that minted it
-	index     int           // among the mints of one execution of the write
-	record    uint64        // number of the record in which it was first stored, which names the execution
-	minted    time.Duration // when
-	timestamp int64
-	tombstone bool
-	setsEnd   bool
-	life      version.Life
-	counts    bool          // the version is a Count
-	sum       uint64        // hash of the version's data, with its timestamp
-	ends      time.Duration // when the value ends; 0: never
-	beside    audit.Set     // of a mixed key: the mints that its first record has covered
+	dot        version.Dot
+	write      *write
+	home       int           // whose owners had to answer the node that minted it
+	index      int           // among the mints of one execution of the write
+	record     uint64        // number of the record in which it was first stored, which names the execution
+	minted     time.Duration // when
+	timestamp  int64
+	tombstone  bool
+	setsExpiry bool
+	life       version.Life
+	counts     bool          // the version is a Count
+	sum        uint64        // hash of the version's data, with its timestamp
+	expires    time.Duration // when the value expires; 0: never
+	beside     audit.Set     // of a mixed key: the mints that its first record has covered
 	// shownAsSibling is set if a get has shown it beside one other value, and nothing has kept that get from waiting.
 	shownAsSibling bool
 }
@@ -303,7 +303,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	m := mint{
 		dot: v.Dot, write: wr, home: h.readDatacentre(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
-		setsEnd: v.Kind == version.Expiry && !v.IsLink(),
+		setsExpiry: v.Kind == version.Expiry && !v.IsLink(),
 	}
 	for _, i := range wr.mints {
 		if k.mints[i].record == m.record {
@@ -311,7 +311,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		}
 	}
 	if v.Expires != 0 && v.Kind != version.Expiry {
-		m.ends = time.Duration(v.Expires) - epoch
+		m.expires = time.Duration(v.Expires) - epoch
 	}
 	var past audit.Set
 	switch {
@@ -390,7 +390,7 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 			continue
 		}
 		m := &k.mints[at]
-		if k.mixed == nil && !m.matches(v) { // readers see the end of the life in its versions
+		if k.mixed == nil && !m.matches(v) { // readers see the expiry of the life in its versions
 			h.fail("equal dots", "%s of %s has other data for %v", who, k.key, v.Dot)
 		}
 		if m.write.outcome == audit.NotWritten {
@@ -409,7 +409,7 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 func (h *history) checkContext(who string, k *keyHistory, clock version.Clock, seen audit.Set) {
 	covered, unknown := k.CoveredBy(clock)
 	h.verify(func() {
-		h.notEnded(k, covered.Minus(seen)).Each(func(i int) {
+		h.notExpired(k, covered.Minus(seen)).Each(func(i int) {
 			h.fail("context", "%s of %s has a context that covers %v of write %d, which it has not seen",
 				who, k.key, k.mints[i].dot, k.mints[i].write.number)
 		})

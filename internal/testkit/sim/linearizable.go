@@ -48,7 +48,7 @@ func (g *guardedRun) judge(k *guardedKey) {
 	for _, e := range g.effectsOf(k) {
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
-	// Values that end at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
+	// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
 	g.w.verify(func() { g.findOrder(k, history, g.w.clockError()*5/2) })
 }
 
@@ -113,7 +113,7 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case r.Guarded != nil:
 			e.seen = *r.Guarded
 			all = append(all, e)
-		case r.GuardedPage != nil && !k.ends && isSettled(k, c):
+		case r.GuardedPage != nil && !k.expires && isSettled(k, c):
 			g.stats.Lists++
 			if i := slices.IndexFunc(r.GuardedPage.Items, func(it core.GuardedItem) bool { return it.Key.Compare(k.key()) == 0 }); i >= 0 {
 				e.seen = r.GuardedPage.Items[i].Value
@@ -139,8 +139,8 @@ func isSettled(k *guardedKey, list *guardedCall) bool {
 	return undecided <= acknowledged
 }
 
-// apply returns the register after an effect, and whether the effect is possible. A value with a TTL ends at any time
-// after it is over, and another one within slack of its end. Both end as late as the effects allow.
+// apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time
+// after it is over, and another one within slack of its expiry. Both expire as late as the effects allow.
 func (r register) apply(e *effect, slack time.Duration) (register, bool) {
 	switch {
 	case e.kind == lastStep:
@@ -162,7 +162,7 @@ func (r register) apply(e *effect, slack time.Duration) (register, bool) {
 	return next, ok && e.until >= end-slack
 }
 
-// step is apply for a value that does not end meanwhile.
+// step is apply for a value that does not expire meanwhile.
 func (r register) step(e *effect) (register, bool) {
 	write, present := &e.call.write, core.GuardedValue{}
 	if r.data != "" {

@@ -46,7 +46,7 @@ func (p *Plan) drawPauses(rng *rand.Rand) {
 	}
 }
 
-// wrongStart is by how much the clocks of some nodes are wrong when they start: by more than farEnd.
+// wrongStart is by how much the clocks of some nodes are wrong when they start: by more than farExpiry.
 const wrongStart = 5 * time.Hour
 
 // drawWrongStarts lets nodes start with wrong clocks, as before a time service has set them.

@@ -39,13 +39,13 @@ func hasDot(set version.Siblings, d version.Dot) bool {
 	return slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dot == d })
 }
 
-// checkNotRemoved checks that no removed value is returned. One that has ended reads as deleted, and an owner that
+// checkNotRemoved checks that no removed value is returned. One that has expired reads as deleted, and an owner that
 // missed the removal may bring it back like a tombstone.
 func (h *history) checkNotRemoved(who string, k *keyHistory, shown audit.Set) {
 	shown.Each(func(i int) {
 		m := &k.mints[i]
-		ended := m.ends != 0 && m.ends <= h.now
-		if k.removed.Has(i) && !m.tombstone && !ended {
+		expired := m.expires != 0 && m.expires <= h.now
+		if k.removed.Has(i) && !m.tombstone && !expired {
 			h.failWrite(m.write, "resurrection", "%s of %s has %v of write %d, which was replaced and removed", who, k.key, m.dot, m.write.number)
 		}
 	})
@@ -81,7 +81,7 @@ func (w *world) checkRemovalRounds() {
 	w.writeAll(true, func(e ending) (write, remove bool) { return e == endRecreated, false })
 }
 
-// keepsRemovedLife reports whether a node has missed the removal of hidden lives. A write keeps their ends, so it does not make
+// keepsRemovedLife reports whether a node has missed the removal of hidden lives. A write keeps their expiries, so it does not make
 // the owners equal.
 func (w *facts) keepsRemovedLife(k *keyHistory) bool {
 	for p := range w.members() {

@@ -58,8 +58,8 @@ type Stats struct {
 	Runs    int
 	Virtual time.Duration // virtual time with faults, without the checks at the end
 	Steps   uint64
-	// WithEnds is the number of runs in which clients give keys an end.
-	WithEnds int
+	// WithExpiries is the number of runs in which clients give keys an expiry.
+	WithExpiries int
 
 	RepliesLost uint64
 	Minted      uint64
@@ -137,7 +137,7 @@ type ClientStats struct {
 	Overwrites uint64
 	Results    map[string]uint64 // by operation and outcome
 	Retries    uint64
-	Ended      uint64 // values that gets have found ended
+	Expired    uint64 // values that gets have found expired
 	Dropped    uint64 // records that were stored with a dropped value
 	Siblings   uint64 // gets that found more than one version
 }
@@ -286,7 +286,7 @@ func (s *Stats) String() string {
 	line("outcomes", "%s", counts(s.Results))
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
 	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.Cancelled)
-	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithEnds, s.Ended, s.Dropped)
+	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
 	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history, %d answers with the model",

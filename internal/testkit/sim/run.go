@@ -49,7 +49,7 @@ func Run(plan *Plan, trace io.Writer) *Report {
 		r.Stats.Upgrades.Clusters = 1
 	}
 	if plan.ExpiryShare > 0 {
-		r.Stats.WithEnds = 1
+		r.Stats.WithExpiries = 1
 	}
 	if err := w.trace.flush(); err != nil {
 		w.fail("trace", "the trace cannot be written: %v", err)

@@ -92,7 +92,7 @@ func (d *drawing) multi() *operation {
 		return nil
 	}
 	if len(o.write.change.Adds) > 0 && d.rng.IntN(3) == 0 {
-		o.expireAt(d.drawEnd())
+		o.expireAt(d.drawExpiry())
 	}
 	return d.inSteps(o)
 }

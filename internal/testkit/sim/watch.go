@@ -239,7 +239,7 @@ func (t *watcher) applyCursor(e *core.Events) {
 	}
 }
 
-// compare checks that the watcher has the rows of its source. It may know of an end earlier than that.
+// compare checks that the watcher has the rows of its source. It may know of an expiry earlier than that.
 func (t *watcher) compare(source *process) {
 	w := t.w
 	t.checked = true

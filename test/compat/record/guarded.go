@@ -31,7 +31,7 @@ type guardedKey struct {
 
 // guardedKinds returns the kinds of guarded keys. Some have the names of ordinary keys, or of keys in another database.
 func guardedKinds() []guardedKind {
-	far := "&expires=" + farEnd().Format(time.RFC3339)
+	far := "&expires=" + farExpiry().Format(time.RFC3339)
 	return []guardedKind{
 		{"kept", 1, only(first, func(w *guardedWriter) { w.put("", "the first guarded value") })},
 		{"kept", 15, only(first, func(w *guardedWriter) { w.put("", "in the last database") })},
@@ -50,9 +50,9 @@ func guardedKinds() []guardedKind {
 			w.put("", fmt.Sprint("back since round ", w.round))
 		}},
 		{"ending", 1, func(w *guardedWriter) { w.put(far, "far from its end") }},
-		{"ended", 1, func(w *guardedWriter) { w.putBriefly(); w.awaitEnd() }},
+		{"ended", 1, func(w *guardedWriter) { w.putBriefly(); w.awaitExpiry() }},
 		// The owners store the value until a request sees that it has expired.
-		{"ended unread", 1, func(w *guardedWriter) { w.awaitEnd(); w.putBriefly() }},
+		{"ended unread", 1, func(w *guardedWriter) { w.awaitExpiry(); w.putBriefly() }},
 		{"counter", 2, func(w *guardedWriter) { w.command("INCRBY", strconv.Itoa(100+w.round)) }},
 		{"set", 2, func(w *guardedWriter) {
 			w.command("SADD", fmt.Sprint("of round ", w.round), "\xfe\xff", "gone")
@@ -65,7 +65,7 @@ func guardedKinds() []guardedKind {
 		}},
 		{"ending map", 2, func(w *guardedWriter) {
 			w.command("HSET", "round", strconv.Itoa(w.round))
-			w.command("PEXPIREAT", strconv.FormatInt(farEnd().UnixMilli(), 10))
+			w.command("PEXPIREAT", strconv.FormatInt(farExpiry().UnixMilli(), 10))
 		}},
 	}
 }
@@ -184,8 +184,8 @@ func (w *guardedWriter) putBriefly() {
 	w.key.Content, w.key.Version = released.Content{Values: [][]byte{}}, 0
 }
 
-// awaitEnd reads the key until it does not exist.
-func (w *guardedWriter) awaitEnd() {
+// awaitExpiry reads the key until it does not exist.
+func (w *guardedWriter) awaitExpiry() {
 	if w.err != nil {
 		return
 	}

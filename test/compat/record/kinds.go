@@ -51,13 +51,13 @@ func in(round int, write func(w *writer)) func(w *writer) {
 func livesTwice(write func(w *writer)) func(w *writer) {
 	return func(w *writer) {
 		write(w)
-		w.endSoon()
+		w.expireSoon()
 		write(w)
 	}
 }
 
-// farEnd is an end that tests will not live to see. Nodes accept up to 100 years.
-func farEnd() time.Time { return time.Date(2126, 1, 1, 0, 0, 0, 0, time.UTC) }
+// farExpiry is an expiry that tests will not live to see. Nodes accept up to 100 years.
+func farExpiry() time.Time { return time.Date(2126, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 // allKinds returns the kinds of all types.
 func allKinds() []kind { return slices.Concat(valueKinds(), counterKinds(), setKinds(), mapKinds()) }
@@ -88,9 +88,9 @@ func valueKinds() []kind {
 		}},
 		{name: "document", typ: released.Value, write: func(w *writer) { w.replace(w.round, document(w.round)) }},
 		{name: "ending", typ: released.Value, write: func(w *writer) {
-			w.overwrite(w.round, "&expires="+farEnd().AddDate(0, 0, -w.round).Format(time.RFC3339), "far from its end")
+			w.overwrite(w.round, "&expires="+farExpiry().AddDate(0, 0, -w.round).Format(time.RFC3339), "far from its end")
 		}},
-		{name: "ended", typ: released.Value, write: func(w *writer) { w.replace(0, "has ended"); w.endSoon() }},
+		{name: "ended", typ: released.Value, write: func(w *writer) { w.replace(0, "has ended"); w.expireSoon() }},
 	}
 }
 
@@ -126,12 +126,12 @@ func counterKinds() []kind {
 			count(w)
 		}},
 		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.delete("") }},
-		{name: "ending counter", typ: released.Counter, write: func(w *writer) { count(w); w.end(farEnd()) }},
+		{name: "ending counter", typ: released.Counter, write: func(w *writer) { count(w); w.expire(farExpiry()) }},
 		{name: "counter with a TTL", typ: released.Counter, write: func(w *writer) {
-			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "expires="+farEnd().Format(time.RFC3339), `{"add":1}`)
+			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "expires="+farExpiry().Format(time.RFC3339), `{"add":1}`)
 		}},
 		{name: "counter with hidden lives", typ: released.Counter, write: livesTwice(count)},
-		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.endSoon() }},
+		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.expireSoon() }},
 	}
 }
 
@@ -154,9 +154,9 @@ func setKinds() []kind {
 		}},
 		{name: "emptied set", typ: released.Set, write: func(w *writer) { w.change(0, `{"add":["gone"]}`); w.change(1, `{"remove":["gone"]}`) }},
 		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.delete("") }},
-		{name: "ending set", typ: released.Set, write: func(w *writer) { fill(w); w.end(farEnd()) }},
+		{name: "ending set", typ: released.Set, write: func(w *writer) { fill(w); w.expire(farExpiry()) }},
 		{name: "set with hidden lives", typ: released.Set, write: livesTwice(func(w *writer) { w.change(0, `{"add":["%s"]}`, rand.Text()) })},
-		{name: "ended set", typ: released.Set, write: func(w *writer) { fill(w); w.endSoon() }},
+		{name: "ended set", typ: released.Set, write: func(w *writer) { fill(w); w.expireSoon() }},
 	}
 }
 
@@ -189,9 +189,9 @@ func mapKinds() []kind {
 			}
 		}},
 		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.delete("") }},
-		{name: "ending map", typ: released.Map, write: func(w *writer) { fill(w); w.end(farEnd()) }},
+		{name: "ending map", typ: released.Map, write: func(w *writer) { fill(w); w.expire(farExpiry()) }},
 		{name: "map with hidden lives", typ: released.Map, write: livesTwice(fill)},
-		{name: "ended map", typ: released.Map, write: func(w *writer) { fill(w); w.endSoon() }},
+		{name: "ended map", typ: released.Map, write: func(w *writer) { fill(w); w.expireSoon() }},
 		{name: "map before", typ: released.Counter, write: func(w *writer) {
 			if w.round == first {
 				w.typ = released.Map
@@ -263,17 +263,17 @@ func (w *writer) overwrite(at int, parameters, value string) {
 	}
 }
 
-// end lets the key end at a time.
-func (w *writer) end(at time.Time) {
+// expire lets the key expire at a time.
+func (w *writer) expire(at time.Time) {
 	if w.err == nil {
-		w.err = released.End(w.ctx, w.addr(0), w.key, "expires="+at.Format(time.RFC3339))
+		w.err = released.Expire(w.ctx, w.addr(0), w.key, "expires="+at.Format(time.RFC3339))
 	}
 }
 
-// endSoon lets the key end, and waits until it has.
-func (w *writer) endSoon() {
+// expireSoon lets the key expire, and waits until it has.
+func (w *writer) expireSoon() {
 	if w.err == nil {
-		w.err = released.End(w.ctx, w.addr(0), w.key, "ttl=200ms") // on a busy machine, a time could pass before the node checks it
+		w.err = released.Expire(w.ctx, w.addr(0), w.key, "ttl=200ms") // on a busy machine, a time could pass before the node checks it
 	}
 	if w.err != nil {
 		return

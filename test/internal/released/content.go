@@ -27,7 +27,7 @@ const (
 	Map     = "map"
 )
 
-// Content is what clients read of a key. A key that was deleted or has ended has no values and no
+// Content is what clients read of a key. A key that was deleted or has expired has no values and no
 // fields.
 type Content struct {
 	Type    string   `json:"type,omitempty"`
@@ -35,7 +35,7 @@ type Content struct {
 	Times   []string `json:"times,omitempty"`   // when the siblings were written; the first release is recorded without
 	Fields  []Field  `json:"fields,omitempty"`  // of a map, sorted by name
 	Context string   `json:"context,omitempty"` // of the read
-	Expires string   `json:"expires,omitempty"` // when the key ends, in RFC 3339 format
+	Expires string   `json:"expires,omitempty"` // when the key expires, in RFC 3339 format
 }
 
 // Field is a field of a map.
@@ -207,8 +207,8 @@ func Delete(ctx context.Context, addr, typ string, key Name, token string) error
 	return err
 }
 
-// End makes a key of any type expire. The query says when, with the parameter ttl or expires.
-func End(ctx context.Context, addr string, key Name, query string) error {
+// Expire makes a key of any type expire. The query says when, with the parameter ttl or expires.
+func Expire(ctx context.Context, addr string, key Name, query string) error {
 	_, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, key.pathIn("ttl", query), nil, "")
 	return err
 }

@@ -18,8 +18,8 @@ func TestChanged(t *testing.T) {
 		}
 		return c
 	}
-	ending := value(Counter, "1")
-	ending.Expires = "2126-01-01T00:00:00Z"
+	expiring := value(Counter, "1")
+	expiring.Expires = "2126-01-01T00:00:00Z"
 	var written, later Content
 	written.AddSibling([]byte("x"), "2026-01-01T00:00:00Z")
 	later.AddSibling([]byte("x"), "2027-01-01T00:00:00Z")
@@ -35,7 +35,7 @@ func TestChanged(t *testing.T) {
 		{value(Value, "x"), value(Value, "x", "y"), `the value "y" was missing and is there`},
 		{value(Value, "x"), later, ""}, // the first release is recorded without times
 		{written, later, `the value "x" was written at 2026-01-01T00:00:00Z and is written at 2027-01-01T00:00:00Z`},
-		{ending, value(Counter, "1"), "its end was 2126-01-01T00:00:00Z and is never"},
+		{expiring, value(Counter, "1"), "its end was 2126-01-01T00:00:00Z and is never"},
 	} {
 		if got := c.then.Changed(&c.now); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)

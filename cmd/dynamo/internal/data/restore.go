@@ -92,7 +92,7 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 		return cli.Exitf(cli.ExitDamaged, "%s of the backup damaged; the keys there are missing", cli.Plural(damaged, "part"))
 	case failed > 0:
 		return cli.Exitf(cli.ExitNotDone, "%s not restored", cli.Plural(failed, "key"))
-	case r.prefix != "" && !r.JSON && result.Written+result.Present+result.Ended == 0:
+	case r.prefix != "" && !r.JSON && result.Written+result.Present+result.Expired == 0:
 		return cli.Printf(cmd, "the backup has no keys that begin with %q\n", r.prefix)
 	}
 	return nil
@@ -119,7 +119,7 @@ func (r *restoration) text(result *backup.Restoration) string {
 	} else {
 		listCount(&b, result.Present, "not changed: exists already; --replace replaces values that differ")
 	}
-	listCount(&b, result.Ended, "left out: all values have expired since the backup")
+	listCount(&b, result.Expired, "left out: all values have expired since the backup")
 	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) {
 		where := ""
 		if f.Database != 0 {

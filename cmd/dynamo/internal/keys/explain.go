@@ -85,34 +85,34 @@ type explainedSibling struct {
 		Actor   string
 		Counter uint64
 	}
-	Clock     map[string]uint64
-	Timestamp time.Time
-	Tombstone bool
-	Expires   time.Time // zero: never
-	SetsEnd   bool      `json:"sets_end"`
-	Ended     bool
-	Dropped   bool // ended, and without data
-	Bytes     int
+	Clock      map[string]uint64
+	Timestamp  time.Time
+	Tombstone  bool
+	Expires    time.Time // zero: never
+	SetsExpiry bool      `json:"sets_end"`
+	Expired    bool      `json:"ended"`
+	Dropped    bool      // expired, and without data
+	Bytes      int
 }
 
 // content says what a sibling is, and how many bytes its data has.
 func (v *explainedSibling) content() (what, size string) {
 	size = strconv.Itoa(v.Bytes)
 	switch {
-	case v.SetsEnd:
+	case v.SetsExpiry:
 		return "expiry", "-"
 	case v.Tombstone:
 		return "tombstone", size
 	case v.Dropped:
 		return "dropped value", "-"
-	case v.Ended:
+	case v.Expired:
 		return "expired value", size
 	}
 	return "value", size
 }
 
-// end returns when the value expires, or "-" if it never does.
-func (v *explainedSibling) end() string {
+// expiry returns when the value expires, or "-" if it never does.
+func (v *explainedSibling) expiry() string {
 	if v.Expires.IsZero() {
 		return "-"
 	}
@@ -213,10 +213,10 @@ func (e *explained) siblings() [][]string {
 				continue
 			}
 			seen[name] = true
-			at, end := s.Siblings[i].Timestamp.Format(time.RFC3339), s.Siblings[i].end()
+			at, expiry := s.Siblings[i].Timestamp.Format(time.RFC3339), s.Siblings[i].expiry()
 			for _, entry := range clock {
-				rows = append(rows, []string{dot, at, end, entry})
-				dot, at, end = "", "", ""
+				rows = append(rows, []string{dot, at, expiry, entry})
+				dot, at, expiry = "", "", ""
 			}
 		}
 	}

@@ -592,12 +592,12 @@ func samples(tb testing.TB) []core.Message {
 		&core.Forgotten{Except: []uint32{0, 4}},
 		&core.Follow{
 			Collection: core.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: core.Arrival{Run: 1, Number: 2},
-			Listed: []byte("p1"), Root: core.TreeHash{3, 4}, NextEnd: 5,
+			Listed: []byte("p1"), Root: core.TreeHash{3, 4}, NextExpiry: 5,
 			Reached: 6, Keys: []string{"p2"}, Survey: core.SurveyList, ByPrefix: true, Repairs: []core.Item{{Key: core.NewKey("p3"), Set: set}},
 		},
 		&core.Followed{
 			Reset: true, Listing: true, Items: []core.Item{{Key: core.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
-			Through: core.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextEnd: 5, Owners: 3, Full: true,
+			Through: core.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextExpiry: 5, Owners: 3, Full: true,
 			Marks: []core.Mark{{SortKey: "p2", Digest: 7, Number: 8}}, Latest: 9,
 		},
 		&core.Lease{Topic: 7},

@@ -77,13 +77,13 @@ func (c *Encoder) watch(out *dynamov1.Envelope, m core.Message) {
 	case *core.Follow:
 		out.Message = &dynamov1.Envelope_Follow{Follow: &dynamov1.Follow{
 			Collection: m.Collection.Bytes(), Prefix: m.Prefix, Continues: m.Continues, Run: m.After.Run, Number: m.After.Number,
-			Listed: m.Listed, Root: encodeRoot(m.Root), NextEnd: m.NextEnd,
+			Listed: m.Listed, Root: encodeRoot(m.Root), NextEnd: m.NextExpiry,
 			Reached: m.Reached, Keys: encodeSortKeys(m.Keys), Repairs: c.items(m.Repairs), Survey: uint32(m.Survey), ByPrefix: m.ByPrefix,
 		}}
 	case *core.Followed:
 		out.Message = &dynamov1.Envelope_Followed{Followed: &dynamov1.Followed{
 			Items: c.items(m.Items), Anew: m.Reset, Listing: m.Listing, Run: m.Through.Run, Number: m.Through.Number, Listed: m.Listed,
-			Current: m.Current, Root: encodeRoot(m.Root), NextEnd: m.NextEnd, Owners: uint32(m.Owners), Full: m.Full,
+			Current: m.Current, Root: encodeRoot(m.Root), NextEnd: m.NextExpiry, Owners: uint32(m.Owners), Full: m.Full,
 			Marks: encodeMarks(m.Marks), Latest: m.Latest,
 		}}
 	case *core.Lease:
@@ -121,7 +121,7 @@ func follow(in *dynamov1.Follow) (core.Message, error) {
 	}
 	return &core.Follow{
 		Collection: c, Prefix: bytesOrNil(in.Prefix), Continues: in.Continues, After: core.Arrival{Run: in.Run, Number: in.Number},
-		Listed: bytesOrNil(in.Listed), Root: root, NextEnd: in.NextEnd,
+		Listed: bytesOrNil(in.Listed), Root: root, NextExpiry: in.NextEnd,
 		Reached: in.Reached, Keys: keys, Repairs: repairs, Survey: core.Survey(in.Survey), ByPrefix: in.ByPrefix,
 	}, cmp.Or(err, rootErr, keysErr, repairsErr, checkBounds(in.Prefix, in.Listed))
 }
@@ -132,7 +132,7 @@ func followed(in *dynamov1.Followed) (core.Message, error) {
 	marks, marksErr := each(in.Marks, markOf)
 	return &core.Followed{
 		Items: all, Reset: in.Anew, Listing: in.Listing, Through: core.Arrival{Run: in.Run, Number: in.Number}, Listed: bytesOrNil(in.Listed),
-		Current: in.Current, Root: root, NextEnd: in.NextEnd, Owners: int(min(in.Owners, maxReplicas)), Full: in.Full,
+		Current: in.Current, Root: root, NextExpiry: in.NextEnd, Owners: int(min(in.Owners, maxReplicas)), Full: in.Full,
 		Marks: marks, Latest: in.Latest,
 	}, cmp.Or(err, rootErr, marksErr, checkBounds(in.Listed))
 }

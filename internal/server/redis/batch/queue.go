@@ -16,9 +16,9 @@ type Queue struct {
 	backlog
 	database uint8
 
-	known *core.GuardedValue // what the key had at the latest request; nil: nothing is known
-	ends  time.Duration      // Mono until which known lasts at least, if it has a time left
-	sent  request            // the latest one
+	known   *core.GuardedValue // what the key had at the latest request; nil: nothing is known
+	expires time.Duration      // Mono until which known lasts at least, if it has a time left
+	sent    request            // the latest one
 }
 
 // request is what a Queue remembers about a request.
@@ -80,7 +80,7 @@ func (q *Queue) start(now core.Now) (v core.GuardedValue, condition core.Conditi
 		return v, core.IfMissing, true
 	}
 	if v = *q.known; v.Left != 0 {
-		v.Left = max(1, q.ends-now.Mono)
+		v.Left = max(1, q.expires-now.Mono)
 	}
 	return v, core.IfVersion, true
 }
@@ -118,7 +118,7 @@ func withNewTime(stored, v core.GuardedValue) core.GuardedValue {
 }
 
 // newEnv returns the environment for commands that run at a time since the Unix epoch. Redis counts whole milliseconds. The
-// time is rounded up, so that no value ends earlier than its client expects.
+// time is rounded up, so that no value expires earlier than its client expects.
 func newEnv(wall time.Duration, maxBytes int, random *rand.Rand) onekey.Env {
 	return onekey.Env{Now: int64((wall + time.Millisecond - 1).Truncate(time.Millisecond)), MaxBytes: maxBytes, Random: random}
 }
@@ -160,7 +160,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 			v.Version, v.Time = r.Guarded.Version, r.Guarded.Time
 		}
 		if v.TTL != 0 { // later writes keep this lifetime
-			q.ends, v.TTL = q.sent.began+v.TTL, 0
+			q.expires, v.TTL = q.sent.began+v.TTL, 0
 		}
 		q.known, q.fresh, r.Outcome = &v, q.sent.arrived, core.Written
 		q.end(n, Result{Result: r})
@@ -180,5 +180,5 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 
 // learn takes the value that the latest request has found.
 func (q *Queue) learn(v *core.GuardedValue) {
-	q.known, q.fresh, q.ends = v, q.sent.arrived, q.sent.began+v.Left
+	q.known, q.fresh, q.expires = v, q.sent.arrived, q.sent.began+v.Left
 }

@@ -57,12 +57,12 @@ func (d *driver) finish(after time.Duration, code core.Code, v core.GuardedValue
 	d.Finish(d.now, r)
 }
 
-// The key has 60 s left. By this node's wall clock it has ended an hour ago.
+// The key has 60 s left. By this node's wall clock it has expired an hour ago.
 func TestLifetimes(t *testing.T) {
 	const call = "eval redis.call"
 	for _, tt := range []struct {
 		batches string // the commands of each batch arrive when those before "; " have ended; each request takes 10 ms
-		want    string // the end of each write by the wall clock, its TTL and its condition, and the replies
+		want    string // the expiry of each write by the wall clock, its TTL and its condition, and the replies
 	}{
 		{"set k 1 ex 5", "5s 5s always, OK"},
 		{"set k 1 px 5", "5ms 5ms always, OK"},

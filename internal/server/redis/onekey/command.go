@@ -23,7 +23,7 @@ type Env struct {
 	Clock func() int64
 }
 
-// Apply returns the new value and the reply. It does not judge whether v has ended: the owners of the key do that. A value
+// Apply returns the new value and the reply. It does not judge whether v has expired: the owners of the key do that. A value
 // that it has written has no version; see Same.
 type Apply func(v core.GuardedValue, env Env) (core.GuardedValue, Reply)
 
@@ -65,7 +65,7 @@ func Same(stored, v core.GuardedValue) bool {
 	return stored.Exists() == v.Exists() && stored.Version == v.Version
 }
 
-// Visible returns what a key has after a command has written v. That is nothing if the command has set an end in the past.
+// Visible returns what a key has after a command has written v. That is nothing if the command has set an expiry in the past.
 func Visible(v core.GuardedValue) core.GuardedValue {
 	if v.Expires == syntax.Past {
 		return core.GuardedValue{}

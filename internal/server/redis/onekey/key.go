@@ -16,16 +16,16 @@ type key struct {
 	out     builder // for a Reader; it is here to save an allocation
 }
 
-// put replaces the value, and keeps its end.
+// put replaces the value, and keeps its expiry.
 func (k *key) put(typ types.Type, data []byte) {
 	k.Type, k.Data, k.Version = typ, data, 0
 }
 
 func (k *key) remove() { k.GuardedValue = core.GuardedValue{} }
 
-// setEnd changes when a key that exists ends. If only this node's clock says that the end is past, the key gets a value that
-// has ended, and is not deleted: a node with a wrong clock refuses to write that.
-func (k *key) setEnd(e syntax.End) {
+// setExpiry changes when a key that exists expires. If only this node's clock says that the end is past, the key gets a value that
+// has expired, and is not deleted: a node with a wrong clock refuses to write that.
+func (k *key) setExpiry(e syntax.Expiry) {
 	switch {
 	case e.At == syntax.Past:
 		k.remove()

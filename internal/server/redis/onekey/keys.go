@@ -34,24 +34,24 @@ func expire(u syntax.Unit) handler {
 		if line != "" {
 			return Error(line)
 		}
-		end, line := syntax.ParseAnyEnd(args[0], u, k.command, k.Now)
+		expires, line := syntax.ParseAnyExpiry(args[0], u, k.command, k.Now)
 		if line != "" {
 			return Error(line)
 		}
-		allowed := k.Exists() && only.Allow(k.view().expiry(u), end.At)
+		allowed := k.Exists() && only.Allow(k.view().expiry(u), expires.At)
 		if allowed {
-			k.setEnd(end)
+			k.setExpiry(expires)
 		}
 		return truth(allowed)
 	}
 }
 
 func persist(k *key, _ [][]byte) Reply {
-	hasEnd := k.Expires != 0
-	if hasEnd {
-		k.setEnd(syntax.End{})
+	hasExpiry := k.Expires != 0
+	if hasExpiry {
+		k.setExpiry(syntax.Expiry{})
 	}
-	return truth(hasEnd)
+	return truth(hasExpiry)
 }
 
 // version replies with the value and the version. The version is a string, because JavaScript would round the number.

@@ -72,7 +72,7 @@ func fixedStep(s types.Step) stepFunc {
 }
 
 // expiring returns a step with an expiry. If that is past, the step becomes a delete.
-func expiring(s types.Step, e syntax.End, now int64) types.Step {
+func expiring(s types.Step, e syntax.Expiry, now int64) types.Step {
 	if e.IsPast(now) {
 		s = types.Step{Kind: types.StepDelete, If: s.If}
 	}
@@ -95,7 +95,7 @@ func setStep(args [][]byte, now int64) (types.Step, bool) {
 	if o.Get {
 		s.If |= types.IfNoSetOrMap
 	}
-	return expiring(s, o.End, now), line == ""
+	return expiring(s, o.Expiry, now), line == ""
 }
 
 // putStep writes the last argument.
@@ -107,26 +107,26 @@ func putStep(only types.Condition) stepFunc {
 
 func setWithTTLStep(u syntax.Unit) stepFunc {
 	return func(args [][]byte, now int64) (types.Step, bool) {
-		end, line := syntax.ParseEnd(args[0], u, "", now)
-		return types.Step{Kind: types.StepPut, Value: args[1], Expires: end.At}, line == ""
+		expires, line := syntax.ParseExpiry(args[0], u, "", now)
+		return types.Step{Kind: types.StepPut, Value: args[1], Expires: expires.At}, line == ""
 	}
 }
 
 func expireStep(u syntax.Unit) stepFunc {
 	return func(args [][]byte, now int64) (types.Step, bool) {
 		only, badOption := syntax.ParseConditions(args[1:])
-		end, badTime := syntax.ParseAnyEnd(args[0], u, "", now)
-		return expiring(types.Step{Update: types.ExpireUpdate(), If: only}, end, now), badOption == "" && badTime == ""
+		expires, badTime := syntax.ParseAnyExpiry(args[0], u, "", now)
+		return expiring(types.Step{Update: types.ExpireUpdate(), If: only}, expires, now), badOption == "" && badTime == ""
 	}
 }
 
 func getexStep(args [][]byte, now int64) (types.Step, bool) {
-	end, line := syntax.ParseGetEx(args, now)
+	expires, line := syntax.ParseGetEx(args, now)
 	s := types.Step{Update: types.ExpireUpdate(), If: types.IfNoSetOrMap}
-	if end.At == 0 {
+	if expires.At == 0 {
 		s.If |= types.IfTTL
 	}
-	return expiring(s, end, now), line == "" && end.Given
+	return expiring(s, expires, now), line == "" && expires.Given
 }
 
 func addition(typ types.Type, field []byte, n int64) types.Step {

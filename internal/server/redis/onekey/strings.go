@@ -40,7 +40,7 @@ func (k *key) store(value []byte, o syntax.SetOptions) Reply {
 	if allowed {
 		k.put(types.Value, value)
 		if !o.KeepTTL {
-			k.setEnd(o.End)
+			k.setExpiry(o.Expiry)
 		}
 	}
 	switch {
@@ -58,11 +58,11 @@ func setnx(k *key, args [][]byte) Reply {
 
 func setWithTTL(u syntax.Unit) handler {
 	return func(k *key, args [][]byte) Reply {
-		end, line := syntax.ParseEnd(args[0], u, k.command, k.Now)
+		expires, line := syntax.ParseExpiry(args[0], u, k.command, k.Now)
 		if line != "" {
 			return Error(line)
 		}
-		return k.store(args[1], syntax.SetOptions{End: end})
+		return k.store(args[1], syntax.SetOptions{Expiry: expires})
 	}
 }
 
@@ -75,7 +75,7 @@ func getdel(k *key, _ [][]byte) Reply {
 }
 
 func getex(k *key, args [][]byte) Reply {
-	end, line := syntax.ParseGetEx(args, k.Now)
+	expires, line := syntax.ParseGetEx(args, k.Now)
 	switch {
 	case line == syntax.ErrSyntax:
 		return Error(line)
@@ -87,8 +87,8 @@ func getex(k *key, args [][]byte) Reply {
 		return Error(line)
 	}
 	before := k.value()
-	if end.Given && (end.At != k.Expires || end.TTL != 0) {
-		k.setEnd(end)
+	if expires.Given && (expires.At != k.Expires || expires.TTL != 0) {
+		k.setExpiry(expires)
 	}
 	return before
 }

@@ -103,7 +103,7 @@ func HasArity(args [][]byte, arity int) bool {
 
 // SetOptions has the options of SET.
 type SetOptions struct {
-	End     End
+	Expiry  Expiry
 	KeepTTL bool
 	Get     bool // reply with the value before
 	NX, XX  bool // write only if the key is missing, or only if it exists
@@ -120,15 +120,15 @@ func ParseSet(args [][]byte, now int64) (o SetOptions, line string) {
 			o.XX = true
 		case Is(arg, "get"):
 			o.Get = true
-		case Is(arg, "keepttl") && !o.End.Given:
+		case Is(arg, "keepttl") && !o.Expiry.Given:
 			o.KeepTTL = true
 		default:
 			unit, ok := unitOf(arg)
-			if !ok || o.End.Given || o.KeepTTL || i+1 == len(args) {
+			if !ok || o.Expiry.Given || o.KeepTTL || i+1 == len(args) {
 				return o, ErrSyntax
 			}
 			i++
-			if o.End, line = ParseEnd(args[i], unit, "set", now); line != "" {
+			if o.Expiry, line = ParseExpiry(args[i], unit, "set", now); line != "" {
 				return o, line
 			}
 		}

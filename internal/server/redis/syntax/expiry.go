@@ -8,7 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// Unit says what a number means that sets the end of a value.
+// Unit says what a number means that sets the expiry of a value.
 type Unit struct {
 	size     time.Duration
 	absolute bool // Unix time
@@ -42,46 +42,48 @@ func unitOf(option []byte) (u Unit, ok bool) {
 // IsAbsolute reports whether numbers with this unit are Unix times.
 func (u Unit) IsAbsolute() bool { return u.absolute }
 
-// Left returns the reply of TTL and its like for a key that exists: the time until it ends, or -1 if it has no end.
-func (u Unit) Left(ends, now int64) int64 {
+// Left returns the reply of TTL and its like for a key that exists: the time until it expires, or -1 if it has no expiry.
+func (u Unit) Left(expires, now int64) int64 {
 	switch {
-	case ends == 0:
+	case expires == 0:
 		return -1
 	case !u.absolute:
-		ends = max(0, ends-now)
+		expires = max(0, expires-now)
 	}
-	return (ends + int64(u.size)/2) / int64(u.size)
+	return (expires + int64(u.size)/2) / int64(u.size)
 }
 
-// End is when a value ends.
-type End struct {
+// Expiry is when a value expires.
+type Expiry struct {
 	Given bool
 	At    int64         // 0: never
 	TTL   time.Duration // from which At was computed; 0: the client has named a point in time
 }
 
-// Past is an end that is always past.
+// Past is an expiry that is always past.
 const Past = 1
 
-// IsPast reports whether the value ends before it is written.
-func (e End) IsPast(now int64) bool { return e.At != 0 && e.At <= now }
+// IsPast reports whether the value expires before it is written.
+func (e Expiry) IsPast(now int64) bool { return e.At != 0 && e.At <= now }
 
-// ParseEnd returns the end for a positive number, or an error line.
-func ParseEnd(arg []byte, u Unit, command string, now int64) (End, string) {
-	e, line := ParseAnyEnd(arg, u, command, now)
+// ParseExpiry returns the expiry for a positive number, or an error line.
+func ParseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
+	e, line := ParseAnyExpiry(arg, u, command, now)
 	if line == "" && e.At == Past {
-		return e, invalidEnd(command)
+		return e, invalidExpiry(command)
 	}
 	return e, line
 }
 
-func invalidEnd(command string) string { return "ERR invalid expire time in '" + command + "' command" }
+func invalidExpiry(command string) string {
+	return "ERR invalid expire time in '" + command + "' command"
+}
 
-// ParseAnyEnd is ParseEnd for any number. Those below 1 are past, unless they overflow as milliseconds, which Redis refuses.
-func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
+// ParseAnyExpiry is ParseExpiry for any number. Those below 1 are past, unless they overflow as milliseconds, which Redis refuses.
+func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
 	n, ok := types.Number(arg)
 	if !ok {
-		return End{}, ErrInteger
+		return Expiry{}, ErrInteger
 	}
 	from, latest := now, now+int64(contract.MaxTTL)
 	if u.absolute {
@@ -89,32 +91,32 @@ func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 	}
 	switch {
 	case n < math.MinInt64/u.size.Milliseconds():
-		return End{}, invalidEnd(command)
+		return Expiry{}, invalidExpiry(command)
 	case n <= 0:
-		return End{Given: true, At: Past}, ""
+		return Expiry{Given: true, At: Past}, ""
 	case n > (latest-from)/int64(u.size):
-		return End{}, invalidEnd(command) + "; the TTL can be at most 100 years"
+		return Expiry{}, invalidExpiry(command) + "; the TTL can be at most 100 years"
 	}
-	e := End{Given: true, At: from + n*int64(u.size)}
+	e := Expiry{Given: true, At: from + n*int64(u.size)}
 	if !u.absolute {
 		e.TTL = time.Duration(n) * u.size
 	}
 	return e, ""
 }
 
-// ParseGetEx returns the end in the options of GETEX, or an error line.
-func ParseGetEx(options [][]byte, now int64) (End, string) {
+// ParseGetEx returns the expiry in the options of GETEX, or an error line.
+func ParseGetEx(options [][]byte, now int64) (Expiry, string) {
 	if len(options) == 0 {
-		return End{}, ""
+		return Expiry{}, ""
 	}
 	u, ok := unitOf(options[0])
 	switch {
 	case len(options) == 1 && Is(options[0], "persist"):
-		return End{Given: true}, ""
+		return Expiry{Given: true}, ""
 	case len(options) != 2 || !ok:
-		return End{}, ErrSyntax
+		return Expiry{}, ErrSyntax
 	}
-	return ParseEnd(options[1], u, "getex", now)
+	return ParseExpiry(options[1], u, "getex", now)
 }
 
 // ParseConditions returns the conditions in the options of EXPIRE, or an error line.

@@ -1,4 +1,4 @@
-// Shop uses a session, a value that ends, a counter, a set, a map and a list of keys. Its argument is the address of a
+// Shop uses a session, a value that expires, a counter, a set, a map and a list of keys. Its argument is the address of a
 // node.
 package main
 
