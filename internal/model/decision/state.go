@@ -115,9 +115,9 @@ func (dc *Datacentre) ID() string {
 	return fmt.Sprintf("%016x%016x", dc.Layout.Number, xxhash.Sum64(appendDatacentre(nil, *dc)))
 }
 
-func (s *Datacentre) equal(o *Datacentre) bool {
-	return s.Name == o.Name && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Layout == o.Layout &&
-		slices.Equal(s.Founders, o.Founders)
+func (dc *Datacentre) equal(o *Datacentre) bool {
+	return dc.Name == o.Name && dc.Replicas == o.Replicas && dc.Quorums == o.Quorums && dc.Layout == o.Layout &&
+		slices.Equal(dc.Founders, o.Founders)
 }
 
 // DatacentreNamed returns the datacentre with this name.
