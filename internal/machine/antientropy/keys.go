@@ -112,9 +112,9 @@ func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.
 			set, _ = a.local.Read(it.key, out)
 		case core.RefusedStorageFull: // the peer may still lack something
 			a.notFetched()
-		default:
+		default: // the sets have different data for one dot, so the peer cannot merge them either; Apply has counted the conflict
 			a.notSent()
-			a.endKey(now, n) // one dot with different data, which Apply has counted
+			a.endKey(now, n)
 			return
 		}
 	}

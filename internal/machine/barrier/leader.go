@@ -114,7 +114,7 @@ func (m *Machine) begin(now core.Now, l *lead, out *core.Out) {
 	l.serial = m.sender.NextSerial()
 	l.shards = make([][]shard, len(l.scope.members))
 	for i := range l.shards {
-		l.shards[i] = make([]shard, 1)
+		l.shards[i] = make([]shard, 1) // until the node answers how many shards it has
 	}
 	m.nextStep(now, l, out)
 }

@@ -128,19 +128,19 @@ func (m *Machine) spread(p *part, partition ring.Partition) {
 
 // remaining returns how much of the present step is left, and a node that it needs.
 func (m *Machine) remaining(p *part) (left int, waitsFor id.Node) {
-	if p.step > core.StepHints {
+	if p.step > core.StepHints { // the later steps compare replicas
 		return m.comparer.Remaining(p.job)
 	}
 	drains := p.source.id == m.view.HomeID && p.source.drain != 0
 	if p.step == core.StepBegin && drains && m.local.HasClients() && !bug.On(bug.DrainSkipsRequests) {
-		return 1, m.config.Self
+		return 1, m.config.Self // a drain first waits for the running requests of clients
 	}
 	p.undelivered = slices.DeleteFunc(p.undelivered, func(partition ring.Partition) bool {
-		n := m.deliveryNeeds(p, partition)
-		if n != "" {
-			waitsFor = n
+		needed := m.deliveryNeeds(p, partition)
+		if needed != "" {
+			waitsFor = needed
 		}
-		return n == ""
+		return needed == ""
 	})
 	return len(p.undelivered), waitsFor
 }

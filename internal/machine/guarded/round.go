@@ -478,13 +478,13 @@ func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
 	return a
 }
 
-// fail ends all proposals.
+// fail answers all running and waiting proposals with an error code.
 func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
 	for _, p := range slices.Concat(r.running, r.waiting) {
 		r.m.answer(now, p, core.Proposed{Code: code}, out)
 	}
 	r.running, r.waiting = nil, nil
-	r.begin(now, true, out)
+	r.begin(now, true, out) // ends the rounds of this key, because nothing waits
 }
 
 // retry gives up the present question. The proposals are executed again, which finds their outcomes if the owners have
@@ -497,15 +497,15 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 	if r.has(outbid) {
 		r.m.counters.Conflicts++
 	}
-	limit := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), lastPause)
+	maxPause := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), lastPause)
 	r.tries++
-	if r.tries == 1 && !r.has(refused) { // it has only learnt the present ballot
+	if r.tries == 1 && !r.has(refused) { // no pause: the first ballot may just have been below the owners' promises
 		r.begin(now, true, out)
 		return
 	}
 	r.step = pausing
 	r.m.start(r)
-	r.m.wakeAt(&r.ticket, now.Mono+time.Duration(r.m.rng.Int64N(int64(limit))))
+	r.m.wakeAt(&r.ticket, now.Mono+time.Duration(r.m.rng.Int64N(int64(maxPause))))
 }
 
 func (r *rounds) wake(now core.Now, out *core.Out) {

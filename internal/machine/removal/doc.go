@@ -1,5 +1,5 @@
 // Package removal removes data that is no longer needed: the tombstones of deleted keys, and
-// clock entries without a version. README.md has the safety rules. A
+// clock entries without a version. README.md has the safety rules.
 // A Remover has no goroutines, locks, clock or IO. Each shard has one.
 //
 // # Tombstones

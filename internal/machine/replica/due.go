@@ -236,7 +236,8 @@ func timeOfEntry(entry []byte) int64 {
 	return max(1, at)
 }
 
-// dropExpired handles one entry of the kind DueDrop, and returns the size of the record.
+// dropExpired handles one entry of the kind DueDrop, and returns the size of the record. It drops the data of expired values.
+// If the entry only marks a time at which content of a row becomes hidden, it tells the watchers instead.
 func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes int) {
 	_, _, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
@@ -284,11 +285,12 @@ func (r *Replica) DueSet(entry []byte, out *core.Out) (set version.Siblings, cur
 	return rec.set, current
 }
 
-// loadDue returns the record of an entry. It removes the entry if the record has changed since the scan, or the disk has lost it.
+// loadDue returns the record of an entry in the due index. current means that the record exists and is due at the entry's time.
+// An entry that is not current is removed, unless the store has failed.
 func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool) {
 	_, kind, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, found, _, ok := r.load(storeKey, out)
-	current = found && max(0, dueOf(storeKey, &rec)[kind]) == at
+	current = found && max(0, dueOf(storeKey, &rec)[kind]) == at // entries store negative times as 0
 	if ok && !current {
 		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
 	}

@@ -77,19 +77,22 @@ func (pg *page) encode() []byte {
 	return slices.Clone(b)
 }
 
+// decodePage reads the format that is described at page. All keys share one string, which saves an allocation for each.
 func decodePage(value []byte) (*page, error) {
 	d := decode.NewReader(value)
 	if format := d.Byte("format"); format != pageFormat {
 		return nil, fmt.Errorf("a page of rows has the format %d; this program reads format %d", format, pageFormat)
 	}
 	pg := &page{next: d.Uvarint(math.MaxUint64)}
-	ends, inner := make([]int, d.Uvarint(pageKeys)), d.Uvarint(1) == 1
-	all, previous := make([]byte, 0, 3*len(value)), 0 // the keys, and where the latest one begins
+	ends := make([]int, d.Uvarint(pageKeys)) // where each key ends in joined
+	hasChildren := d.Uvarint(1) == 1
+	joined, previous := make([]byte, 0, 3*len(value)), 0 // the keys, and where the latest one begins
 	for i := range ends {
-		shared := all[previous:][:d.Uvarint(uint64(len(all)-previous))]
-		previous = len(all)
-		all = append(append(all, shared...), d.Bytes(id.MaxKeyBytes)...)
-		if ends[i] = len(all); inner {
+		prefix := joined[previous:][:d.Uvarint(uint64(len(joined)-previous))]
+		previous = len(joined)
+		joined = append(append(joined, prefix...), d.Bytes(id.MaxKeyBytes)...)
+		ends[i] = len(joined)
+		if hasChildren {
 			pg.children = append(pg.children, d.Uvarint(math.MaxUint64))
 		}
 	}
@@ -97,11 +100,11 @@ func decodePage(value []byte) (*page, error) {
 		return nil, fmt.Errorf("a page of rows: %w", err)
 	}
 	pg.keys = make([]string, len(ends), len(ends)+1)
-	text, begin := string(all), 0
+	text, begin := string(joined), 0
 	for i, end := range ends {
 		pg.keys[i], begin = text[begin:end], end
 	}
-	if len(ends) == 0 || inner && pg.keys[0] != "" || !slices.IsSorted(pg.keys) {
+	if len(ends) == 0 || hasChildren && pg.keys[0] != "" || !slices.IsSorted(pg.keys) {
 		return nil, errors.New("the keys in a page of rows are not in order")
 	}
 	return pg, nil

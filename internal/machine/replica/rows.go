@@ -171,9 +171,9 @@ func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out 
 func (r *Replica) reindex(p ring.Partition, out *core.Out) {
 	x := &r.rows
 	switch slices.Index(x.toBuild, p) {
-	case -1:
+	case -1: // not queued yet
 		x.toBuild = append(x.toBuild, p)
-	case 0:
+	case 0: // being built: its scan begins again
 		x.cursor = nil
 	}
 	x.write(core.Write{Key: core.ReindexKey(p)}, out)

@@ -20,8 +20,8 @@ type Due struct {
 	Hidden  int64 // the first life of a key that stays expires
 }
 
-// DueOf returns when a key is due. If it hides and has no tombstone, it is removed as a whole after its last life has expired.
-// With a tombstone its lives are removed first, because they need not wait as long.
+// DueOf returns when a key needs background work. A key that keeps expired content (Key.Hides) is removed as a whole after its
+// last life has expired. If it has a tombstone, its lives are removed first, because they need not wait as long as the tombstone.
 func DueOf(set version.Siblings) Due {
 	k, d := Of(set), Due{Never, Never, Never, Never}
 	var latest int64 // of the deletes and expiries
@@ -43,13 +43,14 @@ func DueOf(set version.Siblings) Due {
 		}
 	}
 	switch {
-	case stays:
+	case stays: // the key cannot be removed as a whole yet
 	case deleted:
 		d.Deleted = latest
 		return d
 	default:
 		d.Expired = latest
 	}
+	// Only lives that expire before the whole key need a removal of their own.
 	if hidden := k.Expiries(make([]int64, 0, UsualLives), d.Expired-1); len(hidden) > 0 {
 		d.Hidden = hidden[0]
 	}

@@ -71,8 +71,8 @@ func appendAmountsOf(all []amount, shares []share) []amount {
 
 // latest returns the latest amount of each share, in order. It modifies all.
 //
-// If another state of a share has absorbed less, all also has the amounts that this state still carries. So the result takes
-// before from that state.
+// An earlier state of a share may still carry amounts that the latest state has absorbed. These amounts are in the input too.
+// To count them only once, the result takes amount.before from the state that has absorbed the fewest.
 func latest(all []amount) []amount {
 	slices.SortFunc(all, func(a, b amount) int { return cmp.Or(a.compare(&b), cmp.Compare(b.at, a.at)) })
 	for i := len(all) - 1; i > 0; i-- {
