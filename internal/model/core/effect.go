@@ -98,6 +98,31 @@ type Write struct {
 	Delete bool
 	// Frees is about how many bytes of the replaced value are not needed any more.
 	Frees int
+	// Kept is the length of the key's previous value, if Value continues it in the same memory. An engine may then log only the rest.
+	Kept int
+}
+
+// JoinAppends removes the writes of a batch that a later one continues. Otherwise an engine that ignores Kept would write a large record
+// once for each of its changes. It modifies the batch.
+func JoinAppends(batch []Write) []Write {
+	var continued map[string]*Write // the latest write of each key, while it continues an earlier one
+	for i := len(batch) - 1; i >= 0; i-- {
+		w := &batch[i]
+		switch later := continued[string(w.Key)]; {
+		case later != nil && later.Kept > 0:
+			later.Kept, later.Frees = w.Kept, later.Frees+w.Frees
+			w.Key = nil
+		case w.Kept > 0:
+			if continued == nil {
+				continued = make(map[string]*Write)
+			}
+			continued[string(w.Key)] = w
+		}
+	}
+	if continued == nil {
+		return batch
+	}
+	return slices.DeleteFunc(batch, func(w Write) bool { return w.Key == nil })
 }
 
 // Out collects the effects of one batch of inputs. The event loop that owns it reuses its

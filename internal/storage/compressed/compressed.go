@@ -81,7 +81,7 @@ func (e *engine) Commit(batch []core.Write, d core.Durability, done func(error))
 	}
 	smaller := make([]core.Write, len(batch))
 	for i, w := range batch {
-		w.Value = encode(w.Key, w.Value)
+		w.Value, w.Kept = encode(w.Key, w.Value), 0
 		smaller[i] = w
 	}
 	e.Engine.Commit(smaller, d, done)

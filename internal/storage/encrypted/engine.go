@@ -87,7 +87,7 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 	for i, w := range batch {
 		w.Key = e.keys.seal(w.Key)
 		if !w.Delete {
-			w.Value = e.values.seal(w.Key, w.Value)
+			w.Value, w.Kept = e.values.seal(w.Key, w.Value), 0
 		}
 		sealed[i] = w
 	}

@@ -8,7 +8,7 @@ import (
 	"math/bits"
 )
 
-// Kind is the kind of a record: a value, a tombstone or a damage mark.
+// Kind is the kind of a record: a value, a tombstone, a damage mark or the rest of a value.
 type Kind uint8
 
 // The kinds, and their number.
@@ -18,6 +18,8 @@ const (
 	// KindDamaged marks the value of a key as lost. It replaces the record that could
 	// not be read, so that no older record becomes the current one.
 	KindDamaged
+	// KindAppend continues the key's latest value in the same segment. Only package writeback uses it.
+	KindAppend
 	Kinds
 )
 
@@ -364,7 +366,7 @@ func (f *Frame) readRecords(b []byte, s Salt, table []byte, base uint64, values 
 	}
 	for i := range records {
 		r := &records[i]
-		if r.Kind == KindSet && s.Sum(r.Off, b[r.Off:r.Off+r.Size]) != r.Sum {
+		if (r.Kind == KindSet || r.Kind == KindAppend) && s.Sum(r.Off, b[r.Off:r.Off+r.Size]) != r.Sum {
 			r.Kind, f.Intact = KindDamaged, false
 		}
 	}

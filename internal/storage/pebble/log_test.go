@@ -155,3 +155,38 @@ func TestCommitsWaitForWriteBack(t *testing.T) {
 		mustHave(t, e, map[string]string{"a": large, "b": large, "d": "new"})
 	})
 }
+
+// A value that grows in place costs only its new bytes in the log, and is whole after a power cut, also across write-backs.
+func TestLogOfGrowingValue(t *testing.T) {
+	disk := faultfs.NewDisk()
+	o := storage.Options{Engine: pebble.Name, Dir: "data", Node: "n1", FS: disk.FS(), MayLog: logAfter(0), CacheBytes: 1 << 20}
+	e, _, err := storage.Open(o, pebble.Driver())
+	must(t, err)
+	defer mustClose(t, e)
+	const size, steps = 100 << 10, 50
+	value := make([]byte, size, 2*size)
+	grow := func() core.Write {
+		kept := len(value)
+		value = fmt.Append(value, kept)
+		return core.Write{Key: []byte("a"), Value: value, Kept: kept}
+	}
+	for round := range 3 {
+		before := e.Stats().LogBytes
+		for range steps {
+			must(t, commit(e, core.Sync, grow(), grow()))
+		}
+		if logged := e.Stats().LogBytes - before; logged > 2*size {
+			t.Errorf("round %d has logged %d bytes for a value of %d", round, logged, size)
+		}
+		o.FS = disk.PowerCut(nil, 0).FS()
+		recovered, _, err := storage.Open(o, pebble.Driver())
+		must(t, err)
+		mustHave(t, recovered, map[string]string{"a": string(value)})
+		mustClose(t, recovered)
+		if round == 0 { // the previous value has the same length, but other bytes
+			must(t, commit(e, core.Sync, pair("a", strings.Repeat("x", len(value)))))
+		} else { // an ingest writes the segment back
+			must(t, commit(e, core.Bulk, pair("a", string(value))))
+		}
+	}
+}

@@ -54,7 +54,7 @@ func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minim
 func (r *reclaimer) count(batch []core.Write) {
 	garbage := 0
 	for _, w := range batch {
-		garbage += w.Frees - len(w.Key) - len(w.Value)
+		garbage += w.Frees - len(w.Key) - len(w.Value[w.Kept:])
 		if w.Delete && w.Frees > 0 && core.IsDataKey(w.Key) {
 			r.removed[core.DataPosition(w.Key)>>arcShift].Add(int64(w.Frees))
 		}

@@ -101,7 +101,7 @@ func (l *Log) HasBegun() bool { return l.begun.Load() }
 func (l *Log) Commit(batch []core.Write, d core.Durability, done func(error)) {
 	size := logframe.FrameBytes(nil)
 	for i := range batch {
-		size += 2*len(batch[i].Key) + len(batch[i].Value) + entryBytes
+		size += 2*len(batch[i].Key) + len(batch[i].Value) - batch[i].Kept + entryBytes
 	}
 	if int64(size) > logframe.MaxFrameBytes {
 		l.check(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", size, int64(logframe.MaxFrameBytes)))
@@ -130,10 +130,15 @@ func (l *Log) append(batch []core.Write, size int) error {
 	}
 	for i := range batch {
 		w := &batch[i]
-		l.active.add(w)
+		previous := l.active.add(w)
 		logged := logframe.Write{Record: logframe.Record{Key: unsafe.String(unsafe.SliceData(w.Key), len(w.Key))}, Value: w.Value}
-		if w.Delete {
+		switch {
+		case w.Delete:
 			logged.Kind, logged.Value = logframe.KindDelete, nil
+		case w.Kept > 0 && w.Kept == len(previous) && &w.Value[0] == &previous[0]:
+			logged.Kind, logged.Value = logframe.KindAppend, w.Value[w.Kept:]
+		default:
+			size += w.Kept
 		}
 		l.frame = append(l.frame, logged)
 	}

@@ -31,13 +31,16 @@ func (s *foundSegment) end() uint32 {
 	return s.frames[len(s.frames)-1].End
 }
 
-// writes yields the writes in commit order.
-func (s *foundSegment) writes(yield func(core.Write) bool) {
+// addTo adds the writes to a table.
+func (s *foundSegment) addTo(t table) {
 	for i := range s.frames {
 		for _, r := range s.frames[i].Records {
-			if !yield(core.Write{Key: []byte(r.Key), Value: s.content[r.Off:][:r.Size], Delete: r.Kind == logframe.KindDelete}) {
-				return
+			w := core.Write{Key: []byte(r.Key), Value: slices.Clip(s.content[r.Off:][:r.Size]), Delete: r.Kind == logframe.KindDelete}
+			if r.Kind == logframe.KindAppend {
+				previous, _ := t.tree.Get(entryOf(w.Key))
+				w.Value = append(previous.value, w.Value...)
 			}
+			t.add(&w)
 		}
 	}
 }
@@ -93,9 +96,7 @@ func (f *Found) check(durable []logframe.Position) error {
 func (f *Found) Latest() []core.Write {
 	t := newTable()
 	for i := range f.segments {
-		for w := range f.segments[i].writes {
-			t.add(&w)
-		}
+		f.segments[i].addTo(t)
 	}
 	return slices.Collect(t.all)
 }
@@ -115,7 +116,9 @@ func (f *Found) Replay(d Folder, apply func(writes iter.Seq[core.Write], size in
 		if err := d.sync(fileOf(s.number)); err != nil {
 			return 0, err
 		}
-		if err := apply(s.writes, int(s.end())); err != nil {
+		t := newTable()
+		s.addTo(t)
+		if err := apply(t.all, int(s.end())); err != nil {
 			return 0, err
 		}
 	}

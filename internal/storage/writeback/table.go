@@ -55,7 +55,8 @@ func newTable() table {
 	return table{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})}
 }
 
-func (t table) add(w *core.Write) {
+// add adds a write, and returns the value that it replaces in the table, or nil.
+func (t table) add(w *core.Write) (previous []byte) {
 	e := entryOf(w.Key)
 	switch {
 	case w.Delete:
@@ -64,7 +65,8 @@ func (t table) add(w *core.Write) {
 	default:
 		e.value = w.Value
 	}
-	t.tree.Set(e)
+	e, _ = t.tree.Set(e)
+	return e.value
 }
 
 // all yields the writes.
