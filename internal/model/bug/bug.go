@@ -563,6 +563,12 @@ const (
 	MissingOutlivesIngest Bug = "missing-outlives-ingest"
 	// DifferenceUnchecked: an owner stores the difference of a write without comparing the digest of the result.
 	DifferenceUnchecked Bug = "difference-unchecked"
+	// SummaryUnchecked: an owner merges the summary of a large key without comparing the sum of its versions.
+	SummaryUnchecked Bug = "large-summary-unchecked"
+	// ExcerptWithoutExpiry: the excerpt of a large key lacks its expiry versions.
+	ExcerptWithoutExpiry Bug = "large-excerpt-without-expiry"
+	// ExcerptsUnchecked: a get shows the merge of excerpts although it has lost the sample of a life.
+	ExcerptsUnchecked Bug = "large-excerpts-unchecked"
 	// SkipByOwnCopy: a write with IfExists is skipped if the coordinator's own replica lacks the key.
 	SkipByOwnCopy Bug = "skip-by-own-copy"
 	// TrustUnconfirmed: a write that has nothing to do is answered, although fewer than W nodes store what it has found.

@@ -104,8 +104,12 @@ func needsTrim(set version.Siblings, actor version.Actor, before uint64) bool {
 			remnants++
 		}
 	}
-	return remnants > keptRemnants &&
-		(before == 0 || before/trimInterval != set.Clock.Max(actor)/trimInterval || set.Size() > id.MaxSetBytes)
+	return remnants > keptRemnants && (isTimeToTrim(before, set.Clock.Max(actor)) || set.Size() > id.MaxSetBytes)
+}
+
+// isTimeToTrim reports whether an actor with these counters before and after a write is new, or has completed an interval.
+func isTimeToTrim(before, after uint64) bool {
+	return before == 0 || before/trimInterval != after/trimInterval
 }
 
 // trimRemnant returns the amounts that a remnant must keep, and whether the actor must write it again.

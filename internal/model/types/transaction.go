@@ -26,6 +26,9 @@ type Transaction struct {
 	Expected []byte
 	// Waited is for how long the sender has tried to meet Expected. The transaction that has waited longest goes first.
 	Waited time.Duration
+	// Reads has the fields that the sender needs in the snapshot, beside those that the steps change. nil: it needs all. Messages may
+	// have them only since core.FormatSummaries.
+	Reads Names
 }
 
 // Step is one write of a transaction. It is skipped if its condition does not hold, or if it does not fit the type or the
@@ -139,7 +142,7 @@ func (t *Transaction) HasExpiry() bool {
 const transactionMark = 0xff
 
 // encode returns the mark, Expected, Waited and the number of steps. Each step follows with its kind and condition (1 byte
-// each), its expiry, and its value or update.
+// each), its expiry, and its value or update. Reads comes last, with 8 bytes for each name.
 func (t *Transaction) encode() []byte {
 	b := t.appendHead(nil)
 	for i := range t.Steps {
@@ -149,6 +152,9 @@ func (t *Transaction) encode() []byte {
 		} else {
 			b = append(b, s.Value...)
 		}
+	}
+	for _, name := range t.Reads {
+		b = binary.LittleEndian.AppendUint64(b, name)
 	}
 	return b
 }
@@ -166,7 +172,7 @@ func (s *Step) appendHead(b []byte) []byte {
 // size returns the length of the encoding.
 func (t *Transaction) size() int {
 	var head [64]byte
-	size := len(t.appendHead(head[:0]))
+	size := len(t.appendHead(head[:0])) + 8*len(t.Reads)
 	for i := range t.Steps {
 		size += len(t.Steps[i].appendHead(head[:0])) + t.Steps[i].Size()
 	}
@@ -179,6 +185,9 @@ func decodeTransaction(b []byte) (Update, error) {
 	t := &Transaction{Expected: d.Bytes(sha256.Size), Waited: time.Duration(d.Varint())}
 	for n := d.Uvarint(MaxSteps); n > 0 && d.Err() == nil; n-- {
 		t.Steps = append(t.Steps, d.step())
+	}
+	for range min(d.Len()/8, MaxNames) {
+		t.Reads = append(t.Reads, d.LittleEndian64("name"))
 	}
 	if d.End() != nil {
 		return Update{}, errors.New("malformed transaction")

@@ -16,8 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Limits of a set or map, and of one change of it. Each change writes the whole record on each owner's disk,
-// though not over the network.
+// Limits of a set or map, and of one change of it.
 const (
 	MaxFields  = 10_000
 	MaxChanges = MaxFields

@@ -13,9 +13,13 @@ func (s Siblings) AppendIdentity(b []byte) []byte {
 	for i := range s.Versions {
 		v := &s.Versions[i]
 		w.seek(v.Dot.Actor)
-		b = binary.AppendUvarint(b, uint64(w.index))
-		b = binary.AppendUvarint(b, v.Dot.Counter)
-		b = append(b, v.flags()&flagTombstone)
+		b = v.appendIdentity(b, w.index)
 	}
 	return b
+}
+
+// appendIdentity appends the part of one version, whose actor has this index in the clock.
+func (v *Version) appendIdentity(b []byte, actor int) []byte {
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(actor)), v.Dot.Counter)
+	return append(b, v.flags()&flagTombstone)
 }
