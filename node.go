@@ -263,6 +263,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
+	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
 	if c.StorageEngine != memory.Name {
 		n.JournalBytes = journalBytes
 	}
@@ -321,6 +322,13 @@ func divideRecordCache(bytes int) (decoded, packed int) {
 	decoded = max(min(bytes, small), bytes/decodedShare)
 	return decoded, bytes - decoded
 }
+
+const (
+	// largeVersions is the number of versions from which a set or map gets an index.
+	largeVersions = 64
+	// These indexes may take 1/indexShare of the cache of records.
+	indexShare = 4
+)
 
 // journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.
 const journalBytes = 256 << 10

@@ -94,7 +94,7 @@ func setArguments(r *core.Request, q *calls.Request) (err error) {
 		r.Update.Detach() // the request may outlive its call
 		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
 	case core.OpGetFields:
-		r.Options.Typed = true
+		r.Options.Typed, r.Names = true, types.NamesOf(q.Names...)
 	case core.OpGetExpiry, core.OpGuardedGetExpiry:
 		rules.ReadExpiry(r, database)
 	case core.OpSetExpiry, core.OpGuardedSetExpiry:

@@ -1,4 +1,4 @@
-//go:build upgrade || tier3
+//go:build long
 
 package cluster
 

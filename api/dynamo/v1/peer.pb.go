@@ -2478,7 +2478,9 @@ type Relay struct {
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Set   []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
 	// Whole is the same as in Apply.
-	Whole         uint64 `protobuf:"fixed64,3,opt,name=whole,proto3" json:"whole,omitempty"`
+	Whole uint64 `protobuf:"fixed64,3,opt,name=whole,proto3" json:"whole,omitempty"`
+	// As in Apply.
+	Summary       []byte `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2532,6 +2534,13 @@ func (x *Relay) GetWhole() uint64 {
 		return x.Whole
 	}
 	return 0
+}
+
+func (x *Relay) GetSummary() []byte {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
 }
 
 // Relayed says that each owner in the site has the set, or that its delivery is certain.
@@ -3172,7 +3181,9 @@ type Apply struct {
 	Compare bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
 	// Whole is 0 unless the set has only the difference that a write has made. Then it is the digest of the whole set, which the
 	// receiver's merge must have. It needs format 16.
-	Whole         uint64 `protobuf:"fixed64,4,opt,name=whole,proto3" json:"whole,omitempty"`
+	Whole uint64 `protobuf:"fixed64,4,opt,name=whole,proto3" json:"whole,omitempty"`
+	// The summary of a large set or map, in place of set. Since version 18.
+	Summary       []byte `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3233,6 +3244,13 @@ func (x *Apply) GetWhole() uint64 {
 		return x.Whole
 	}
 	return 0
+}
+
+func (x *Apply) GetSummary() []byte {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
 }
 
 // Applied says that durable state covers the sibling set.
@@ -3398,7 +3416,11 @@ type Read struct {
 	// Write_id asks whether a version of this write was replaced lately. It has 16 bytes or is empty.
 	WriteId []byte `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
 	// Known is the digest of a large set that the sender has, or 0. It needs format 12.
-	Known         uint64 `protobuf:"fixed64,4,opt,name=known,proto3" json:"known,omitempty"`
+	Known uint64 `protobuf:"fixed64,4,opt,name=known,proto3" json:"known,omitempty"`
+	// The hashes of some fields. The answer may be an excerpt for them. Since version 18.
+	Names []uint64 `protobuf:"fixed64,5,rep,packed,name=names,proto3" json:"names,omitempty"`
+	// The clock of the sender's replica. The answer may be a summary. Since version 18.
+	Since         []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3461,6 +3483,20 @@ func (x *Read) GetKnown() uint64 {
 	return 0
 }
 
+func (x *Read) GetNames() []uint64 {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Read) GetSince() []byte {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // ReadReply has the sibling set. It is empty if there is none.
 type ReadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3478,7 +3514,11 @@ type ReadReply struct {
 	// Rate is the same as in Applied.
 	Rate int64 `protobuf:"varint,7,opt,name=rate,proto3" json:"rate,omitempty"`
 	// Kept says that the sender may keep a discarded record of the key with further versions.
-	Kept          bool `protobuf:"varint,8,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept bool `protobuf:"varint,8,opt,name=kept,proto3" json:"kept,omitempty"`
+	// Whether set, or the set that same stands for, is only an excerpt.
+	Excerpt bool `protobuf:"varint,9,opt,name=excerpt,proto3" json:"excerpt,omitempty"`
+	// As in Apply.
+	Summary       []byte `protobuf:"bytes,10,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3567,6 +3607,20 @@ func (x *ReadReply) GetKept() bool {
 		return x.Kept
 	}
 	return false
+}
+
+func (x *ReadReply) GetExcerpt() bool {
+	if x != nil {
+		return x.Excerpt
+	}
+	return false
+}
+
+func (x *ReadReply) GetSummary() []byte {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
 }
 
 // Forward asks an owner to coordinate a write.
@@ -7460,11 +7514,12 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05Lease\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\x06R\x05topic\"\x1f\n" +
 	"\aChanged\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\x06R\x05topic\"A\n" +
+	"\x05topic\x18\x01 \x01(\x06R\x05topic\"[\n" +
 	"\x05Relay\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
-	"\x05whole\x18\x03 \x01(\x06R\x05whole\"\t\n" +
+	"\x05whole\x18\x03 \x01(\x06R\x05whole\x12\x18\n" +
+	"\asummary\x18\x04 \x01(\fR\asummary\"\t\n" +
 	"\aRelayed\"i\n" +
 	"\vTreeCompare\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
@@ -7506,12 +7561,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05pause\x18\x03 \x01(\x03R\x05pause\"/\n" +
 	"\aKeyHash\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"[\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"u\n" +
 	"\x05Apply\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x18\n" +
 	"\acompare\x18\x03 \x01(\bR\acompare\x12\x14\n" +
-	"\x05whole\x18\x04 \x01(\x06R\x05whole\"9\n" +
+	"\x05whole\x18\x04 \x01(\x06R\x05whole\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\fR\asummary\"9\n" +
 	"\aApplied\x12\x1a\n" +
 	"\bunfilled\x18\x01 \x01(\bR\bunfilled\x12\x12\n" +
 	"\x04rate\x18\x02 \x01(\x03R\x04rate\"@\n" +
@@ -7519,12 +7575,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"\b\n" +
-	"\x06Hinted\"_\n" +
+	"\x06Hinted\"\x8b\x01\n" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
 	"\bwrite_id\x18\x03 \x01(\fR\awriteId\x12\x14\n" +
-	"\x05known\x18\x04 \x01(\x06R\x05known\"\xd4\x01\n" +
+	"\x05known\x18\x04 \x01(\x06R\x05known\x12\x14\n" +
+	"\x05names\x18\x05 \x03(\x06R\x05names\x12\x14\n" +
+	"\x05since\x18\x06 \x01(\fR\x05since\"\x88\x02\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
@@ -7533,7 +7591,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\x06R\x04same\x12\x12\n" +
 	"\x04rate\x18\a \x01(\x03R\x04rate\x12\x12\n" +
-	"\x04kept\x18\b \x01(\bR\x04kept\"\xc0\x02\n" +
+	"\x04kept\x18\b \x01(\bR\x04kept\x12\x18\n" +
+	"\aexcerpt\x18\t \x01(\bR\aexcerpt\x12\x18\n" +
+	"\asummary\x18\n" +
+	" \x01(\fR\asummary\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

@@ -80,7 +80,7 @@ type peer struct {
 	comparing bool
 	// repaired is set once the peer was sent what a read has found.
 	repaired bool
-	// needsWhole is set once the peer has refused the difference of a write.
+	// needsWhole is set once the peer has refused the difference of a write, or its summary was not enough for a read.
 	needsWhole bool
 	// forward is the latest try to have the peer execute a write.
 	forward try

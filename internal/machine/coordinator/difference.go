@@ -30,12 +30,26 @@ type replication struct {
 	// difference is sent instead of set if digest, which is that of set, is not 0.
 	difference version.Siblings
 	digest     uint64
+	// summary and large take the place of all this for a key with an index.
+	summary *version.Summary
+	large   *core.LazySet
+}
+
+// whole returns the set that every owner is to have.
+func (s *replication) whole() version.Siblings {
+	if s.large != nil {
+		return s.large.Get()
+	}
+	return s.set
 }
 
 // replicationOf returns what is sent for a write that this node has minted.
 func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication {
+	if res.Summary != nil {
+		return replication{summary: res.Summary, large: res.Whole}
+	}
 	whole, size := replication{set: res.Set}, res.Set.Size()
-	if r.Update == nil || r.Update.IsTransaction() || size < cmp.Or(r.c.config.DigestBytes, digestBytes) {
+	if r.Update == nil || size < cmp.Or(r.c.config.DigestBytes, digestBytes) {
 		return whole
 	}
 	isLarge := size > LargeSetBytes
@@ -45,7 +59,7 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 		}
 		return whole
 	}
-	if !isLarge && r.hasOtherWriters(now, res.Previous) {
+	if !isLarge && (r.Update.IsTransaction() || r.hasOtherWriters(now, res.Previous)) {
 		return whole
 	}
 	difference := res.Set.Since(res.Previous)
@@ -62,15 +76,21 @@ func (r *request) hasOtherWriters(now core.Now, set version.Siblings) bool {
 	})
 }
 
-// forOwner returns the fields Set and Whole of a message to an owner.
-func (s *replication) forOwner(p *peer) (set version.Siblings, whole uint64) {
-	if s.digest == 0 || p.needsWhole {
-		return s.set, 0
+// forOwner returns the message for an owner, and the size by which its timeout grows.
+func (s *replication) forOwner(key core.Key, p *peer) (m core.Apply, bytes int) {
+	switch {
+	case p.needsWhole:
+	case s.summary != nil:
+		return core.Apply{Key: key, Summary: s.summary.For(p.Node)}, s.large.Size
+	case s.digest != 0:
+		return core.Apply{Key: key, Set: s.difference, Whole: s.digest}, s.set.Size()
 	}
-	return s.difference, s.digest
+	set := s.whole()
+	return core.Apply{Key: key, Set: set}, set.Size()
 }
 
-// sendWhole sends the whole set to an owner that has refused the difference. A second refusal is a copy of the first one.
+// sendWhole repeats a question with or for the whole set, because a difference or summary was not enough.
+// A second refusal is a copy of the first one.
 func (r *request) sendWhole(now core.Now, p *peer, out *core.Out) {
 	if p == nil || p.needsWhole {
 		return

@@ -28,6 +28,7 @@ type findings struct {
 	layouts []*ring.Layout
 	// searches counts how often all members were to be asked for what the client has seen.
 	searches int
+	partial  partial
 }
 
 // restartWithOwn ends all calls, and reads this node's own replica if it is an owner.
@@ -47,8 +48,13 @@ func (r *request) listOwners() {
 
 // readOwn gets the answer of this node: its replica, or its hint.
 func (r *request) readOwn(now core.Now, hint bool, out *core.Out) {
-	set, batch := r.c.readLocal(r.Key, hint, out)
-	r.found.own, r.found.ownComparing = set, r.c.IsComparing(r.Key)
+	var batch uint64
+	if !hint && r.needsOnlyFields() {
+		r.found.own, batch = r.readOwnFields(out)
+	} else {
+		r.found.own, batch = r.c.readLocal(r.Key, hint, out)
+	}
+	r.found.ownComparing = r.c.IsComparing(r.Key)
 	r.awaitOwn(batch)
 	r.trace.awaitOwn(now, "read", r.own.State, out)
 	if r.own.State == quorum.Done {
@@ -60,7 +66,15 @@ func (r *request) readOwn(now core.Now, hint bool, out *core.Out) {
 // not be shown, even if others make up the quorum (scenario lost-observed-read).
 func (r *request) mergeOwn() {
 	invariant.Check(r.own.State == quorum.Done, "a read shows only what is durable")
-	r.c.merge(&r.found.merged, r.found.own)
+	r.addAnswer(r.found.own)
+}
+
+// addAnswer merges an answer into the findings. It reports whether the answer is consistent with the others.
+func (r *request) addAnswer(set version.Siblings) bool {
+	if p := &r.found.partial; p.excerpts {
+		p.answers = append(p.answers, set)
+	}
+	return r.c.merge(&r.found.merged, set)
 }
 
 // withKnownSet returns an answer with the set that the peer has left out, because this node has it too. ok is false if the
@@ -78,11 +92,14 @@ func (p *peer) withKnownSet(m core.Message) (whole core.Message, ok bool) {
 // mergeAnswer takes a peer's answer to a read.
 func (r *request) mergeAnswer(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	reply, ok := m.(*core.ReadReply)
-	if !ok {
+	if !ok || reply.Summary != nil && !r.mergeSummary(now, p, reply.Summary, out) {
 		return then(wait)
 	}
+	if reply.Excerpt {
+		r.noteExcerpt()
+	}
 	p.answer, p.comparing, p.Unfilled = reply.Set, reply.Comparing, reply.Unfilled
-	if r.c.merge(&r.found.merged, reply.Set) {
+	if r.addAnswer(reply.Set) {
 		r.found.replaced = core.JoinReplaced(r.found.replaced, reply.Replaced)
 		r.calls.succeeded(now, p, out)
 	} else {
@@ -114,7 +131,8 @@ func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set ver
 // for writes that depend on what they find (scenario change-unseen).
 func (r *request) lacksSeen() bool {
 	needsContent := r.Op == core.OpGet || (r.Op == core.OpUpdate || r.Options.Previous) && !bug.On(bug.ChangeUnseen)
-	return needsContent && !r.found.merged.Clock.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
+	found := r.found.merged.Clock.Join(r.found.partial.stored)
+	return needsContent && !found.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
 }
 
 // hasNewOwners reports whether the layouts have changed since the read began.
@@ -124,6 +142,9 @@ func (r *request) hasNewOwners() bool {
 
 // readAgain returns what follows a read that cannot go on by its layouts.
 func (r *request) readAgain() outcome {
+	if r.replied { // it was only to repair
+		return then(finish)
+	}
 	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
 		return finishWith(r.withoutVotes(core.CodeQuorum))
@@ -134,11 +155,14 @@ func (r *request) readAgain() outcome {
 // conclude returns what follows a read that has met its quorum with these votes. Most gets are answered here.
 func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome {
 	invariant.Check(r.hasEnough(t), "a read ends with enough votes")
+	if r.mustReadWhole(out) {
+		return r.readWhole()
+	}
 	r.c.countQuorum(core.QuorumRead, quorum.Won, t)
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.found.merged = expiry.Drop(r.found.merged, int64(now.Wall-core.MaxClockError))
 	}
-	if r.Options.IfExists {
+	if r.Options.IfExists && r.found.partial.stored.IsEmpty() {
 		if result, skipped := r.skipIfMissing(now, t); skipped {
 			return finishWith(result)
 		}
@@ -146,8 +170,12 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.Op != core.OpGet {
 		return r.writeAfterRead(quorum.Won)
 	}
-	if r.Options.Repair != core.RepairBlocking || bug.On(bug.AnswerBeforeRepair) {
+	if !r.replied && (r.Options.Repair != core.RepairBlocking || bug.On(bug.AnswerBeforeRepair)) {
 		r.answer(now, r.resultOfGet(now, t), out)
+	}
+	if r.found.partial.excerpts {
+		r.repairBeside(now, out)
+		return then(finish)
 	}
 	return then(repair)
 }

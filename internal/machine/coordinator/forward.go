@@ -144,7 +144,7 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	c.counters.Forwarded++
 	return &core.Forward{
 		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
-		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.Update, Restore: r.Restore, Context: r.Context, Options: options,
+		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.forwardedUpdate(), Restore: r.Restore, Context: r.Context, Options: options,
 	}, r.Size()
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 const (
@@ -55,6 +56,9 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 		return
 	}
 	get := core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
+	if r.needsOnlyFields() {
+		get.Names = types.NoNames()
+	}
 	beside.runInBackground(now, &probing{r: beside, get: get, owner: node}, r.partition, out)
 }
 
@@ -91,7 +95,9 @@ func (t *probing) begin(now core.Now, out *core.Out) outcome {
 
 func (t *probing) stop() { t.r.c.probes.open-- }
 
-func (t *probing) message(core.Now, *peer) (core.Message, int) { return &core.Read{Key: t.get.Key}, 0 }
+func (t *probing) message(core.Now, *peer) (core.Message, int) {
+	return &core.Read{Key: t.get.Key, Names: t.get.Names}, 0
+}
 
 func (t *probing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	if _, ok := m.(*core.ReadReply); ok {

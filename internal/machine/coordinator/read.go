@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // A read asks one more owner when the others take longer than their p95, or than unknownP95 where
@@ -55,6 +56,7 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	r.calls.policy = policy{retries: true}
 	r.countVotesAs(quorum.Read)
 	r.found.layouts = r.layouts()
+	r.found.partial.indexed, r.found.partial.stored = false, version.Clock{}
 	r.restartWithOwn(now, out)
 	if t.join() {
 		return then(wait)
@@ -67,7 +69,7 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 func (t *reading) join() bool {
 	r := t.r
 	hasOwnVote := r.own.State == quorum.Done && !r.own.Unfilled
-	asksMore := r.c.config.ReadAll || t.giveUpAt != core.Never || r.repeat() != core.NoRepeat
+	asksMore := r.c.config.ReadAll || t.giveUpAt != core.Never || r.repeat() != core.NoRepeat || r.found.partial.indexed
 	if !hasOwnVote || asksMore || !r.mayJoin(r.found.own.Size()) || r.rule.Need(r.c.view.ReadLayout()) == 1 {
 		return false
 	}
@@ -95,12 +97,14 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	if r.repeat() != core.NoRepeat {
 		m.Write = r.Options.WriteID
 	}
+	r.askForFields(m, p)
 	size := r.found.own.Size()
-	if size >= cmp.Or(r.c.config.DigestBytes, digestBytes) && r.c.view.Format >= core.FormatCells {
+	isExcerpt := m.Names != nil && r.found.partial.indexed
+	if (isExcerpt || size >= cmp.Or(r.c.config.DigestBytes, digestBytes)) && r.c.view.Format >= core.FormatCells {
 		p.known, p.knownDigest = r.found.own, core.DigestOf(r.found.own)
 		m.Known = p.knownDigest
 	}
-	return m, size
+	return m, max(size, r.found.partial.bytes) // the peer may have to load or send the whole set
 }
 
 func (t *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

@@ -78,8 +78,8 @@ func (t *relaying) begin(core.Now, *core.Out) outcome {
 }
 
 func (t *relaying) message(_ core.Now, p *peer) (core.Message, int) {
-	set, whole := t.forOwner(p)
-	return &core.Relay{Key: t.put.Key, Set: set, Whole: whole}, t.set.Size()
+	m, bytes := t.forOwner(t.put.Key, p)
+	return &core.Relay{Key: m.Key, Set: m.Set, Whole: m.Whole, Summary: m.Summary}, bytes
 }
 
 func (t *relaying) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
@@ -96,7 +96,7 @@ func (t *relaying) settle(now core.Now, out *core.Out) outcome {
 	switch p, next := r.calls.inState(quorum.Done, quorum.Asked), r.calls.inState(quorum.Idle); {
 	case p != nil && p.State == quorum.Done:
 		if r.c.local.HintsFor(r.Key, t.datacentre) {
-			r.c.local.RemoveHint(r.Key, t.datacentre, t.set, out)
+			r.c.local.RemoveHint(r.Key, t.datacentre, t.whole(), out)
 		}
 		return then(finish)
 	case p != nil:

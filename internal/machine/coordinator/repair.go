@@ -47,6 +47,8 @@ type repairs struct {
 	counts, reported core.RepairReport
 	// at is the Mono of the latest report.
 	at time.Duration
+	// excerptsAt is the Mono from which the next read with different excerpts may repair its key.
+	excerptsAt time.Duration
 }
 
 // Repairs returns the counts as last reported, and whether Control is to get them now.
@@ -195,7 +197,11 @@ func (t *repairing) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 			return then(settle)
 		}
 	case *core.ReadReply:
-		t.answeredLate(now, p, m.Set, out)
+		if m.Excerpt && !p.repaired {
+			p.State = quorum.Failed // it says nothing about the other fields
+		} else if !m.Excerpt {
+			t.answeredLate(now, p, m.Set, out)
+		}
 		return then(settle)
 	}
 	return then(wait)

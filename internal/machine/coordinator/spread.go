@@ -33,25 +33,32 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, core.RefusedNotOwner, out)
 		return
 	}
-	set, ok := c.local.Complete(m.Key, m.Set, m.Whole, out)
-	if !ok {
-		c.refuse(now, e, core.RefusedDifference, out)
-		return
-	}
 	r := c.newRequest()
 	if r == nil {
 		c.refuse(now, e, core.RefusedOverloaded, out)
 		return
 	}
-	batch, why := c.local.Apply(m.Key, set, out)
+	written, batch, why := c.mergeRelayed(m, out)
 	if why != 0 {
 		c.free = append(c.free, r.id.Slot())
 		c.refuse(now, e, why, out)
 		return
 	}
 	put := core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
-	written := replication{set: set, difference: m.Set, digest: m.Whole}
 	r.runInBackground(now, &spreading{r: r, from: e, put: put, replication: written, batch: batch}, partition, out)
+}
+
+// mergeRelayed merges a relay into this node's replica, and returns what the other owners get.
+func (c *Coordinator) mergeRelayed(m *core.Relay, out *core.Out) (_ replication, batch uint64, why core.Refusal) {
+	if m.Summary != nil {
+		if merged, batch := c.local.MergeSummary(m.Key, m.Summary, out); merged != nil {
+			return replication{summary: m.Summary, large: merged}, batch, 0
+		}
+	} else if set, ok := c.local.Complete(m.Key, m.Set, m.Whole, out); ok {
+		batch, why = c.local.Apply(m.Key, set, out)
+		return replication{set: set, difference: m.Set, digest: m.Whole}, batch, why
+	}
+	return replication{}, 0, core.RefusedDifference
 }
 
 func (s *spreading) begin(now core.Now, out *core.Out) outcome {
@@ -89,8 +96,8 @@ func (s *spreading) askOwners(now core.Now, out *core.Out) {
 }
 
 func (s *spreading) message(_ core.Now, p *peer) (core.Message, int) {
-	set, whole := s.forOwner(p)
-	return &core.Apply{Key: s.put.Key, Set: set, Whole: whole}, s.set.Size()
+	m, bytes := s.forOwner(s.put.Key, p)
+	return &m, bytes
 }
 
 func (s *spreading) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

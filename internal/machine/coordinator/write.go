@@ -111,6 +111,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		}
 	case r.Update != nil:
 		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
+		local.Large = r.found.partial.indexed && r.needsOnlyFields()
 		local.Tie = c.view.Clock.TieAt(now)
 	}
 	return local
@@ -142,7 +143,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r.awaitOwn(res.Batch)
 	r.trace.awaitOwn(now, "write", r.own.State, out)
 	next := wait
-	if size := w.question().Set.Size(); !isFirst || !r.mayJoin(size) || !r.join(true, size) {
+	if size := w.question().Set.Size(); !isFirst || w.summary != nil || !r.mayJoin(size) || !r.join(true, size) {
 		w.askOwners(now, out)
 		next = settle
 	}
@@ -151,8 +152,10 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 }
 
 func (w *writing) question() core.GroupMember {
-	set, whole := w.forOwner(&peer{})
-	return core.GroupMember{Set: set, Digest: whole, Compare: w.compared.open}
+	if w.digest != 0 {
+		return core.GroupMember{Set: w.difference, Digest: w.digest, Compare: w.compared.open}
+	}
+	return core.GroupMember{Set: w.set, Compare: w.compared.open}
 }
 
 // relayout also sends the set to the new owners. The votes so far stay valid.
@@ -184,10 +187,11 @@ func (w *writing) askOwners(now core.Now, out *core.Out) {
 
 func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
 	if p.For != "" {
-		return &core.Hint{Key: w.r.Key, Set: w.set, Owner: p.For}, w.set.Size()
+		return &core.Hint{Key: w.r.Key, Set: w.whole(), Owner: p.For}, w.whole().Size()
 	}
-	set, whole := w.forOwner(p)
-	return &core.Apply{Key: w.r.Key, Set: set, Whole: whole, Compare: w.compared.open}, w.set.Size()
+	m, bytes := w.forOwner(w.r.Key, p)
+	m.Compare = w.compared.open
+	return &m, bytes
 }
 
 func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
@@ -331,7 +335,7 @@ func (w *writing) end(now core.Now, out *core.Out) outcome {
 		if r.stateOf(owner) != quorum.Done {
 			missed = w.addMissed(missed, owner)
 		} else if c.local.HintsFor(r.Key, owner) {
-			c.local.RemoveHint(r.Key, owner, w.set, out)
+			c.local.RemoveHint(r.Key, owner, w.whole(), out)
 		}
 	}
 	switch {
@@ -342,7 +346,7 @@ func (w *writing) end(now core.Now, out *core.Out) outcome {
 		c.local.Mark(now, r.Key, missed, out)
 	case w.stamp != c.view.Stamp(): // there may be owners that the hint is not for yet
 		for _, owner := range missed {
-			c.local.Hint(now, &core.Hint{Key: r.Key, Set: w.set, Owner: owner}, false, out)
+			c.local.Hint(now, &core.Hint{Key: r.Key, Set: w.whole(), Owner: owner}, false, out)
 		}
 	}
 	return then(finish)

@@ -48,17 +48,17 @@ func (c *owners) begin(requests []core.Request) {
 func (c *owners) expect(want string, cut ...id.Node) {
 	c.t.Helper()
 	var kinds []string
-	successes := 0
+	c.successes = 0
 	for ; len(c.queue) > 0; c.queue = c.queue[1:] {
 		if e := c.queue[0]; !slices.Contains(cut, e.To) {
 			s := c.shards[e.To]
 			s.Deliver(s.now, &e, &s.out)
 			s.Tick(s.now, &s.out)
 			kinds = append(kinds, strings.TrimPrefix(fmt.Sprintf("%T", e.Msg), "*core."))
-			successes += c.carryOut(s)
+			c.carryOut(s)
 		}
 	}
-	if got := fmt.Sprint(kinds, successes); got != want {
+	if got := fmt.Sprint(kinds, c.successes); got != want {
 		c.t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -78,7 +78,7 @@ func TestDifferentSetLeavesGroup(t *testing.T) {
 	c.begin(requestsOf(core.OpPut, "b"))
 	c.expect("[] 0", "n2", "n3")
 	c.begin(requestsOf(core.OpGet, "a", "b", "c"))
-	c.expect("[Group ReadReply GroupReply] 3")
+	c.expect("[Group ReadReply GroupReply Apply Applied] 3")
 }
 
 // The first member times out, which ends the group. Its answer still counts for the others.

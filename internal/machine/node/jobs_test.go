@@ -19,12 +19,16 @@ type jobCost struct {
 	lookups, messages, sentBytes, storedBytes, allocations, allocatedBytes int
 }
 
-// owners are three shards that own all keys. The first one gets the requests.
+// owners are three shards that own all keys.
 type owners struct {
 	t      *testing.T
 	shards map[id.Node]*testShard
 	queue  []core.Envelope
 	cost   jobCost
+
+	missWrites []id.Node // they get no Apply
+	successes  int       // since the latest deliverAll
+	latest     core.Result
 }
 
 // countedStore counts the lookups of records.
@@ -46,6 +50,7 @@ func newOwners(t *testing.T) *owners {
 	for _, m := range l.Members() {
 		o := controlOptions("a:1")
 		o.Self, o.Start, o.Shards, o.RecordCacheBytes = m.ID, 1, 1, 16<<20
+		o.LargeVersions, o.IndexBytes, o.Coordinator.RepairBytes, o.Seed = 64, 16<<20, 1<<20, uint64(len(c.shards))
 		s := &testShard{options: o, store: coretest.NewStore(), layout: l, now: core.Now{Mono: time.Minute, Wall: time.Hour}}
 		s.Shard = node.NewShard(o, 0, countedStore{s.store, &c.cost.lookups})
 		v := stableView(m.ID, l)
@@ -57,30 +62,41 @@ func newOwners(t *testing.T) *owners {
 	return c
 }
 
-// run submits some requests in one drain, and delivers messages until all have succeeded.
+// run submits some requests to n1, and delivers messages until all have succeeded.
 func (c *owners) run(requests ...core.Request) {
-	first := c.shards["n1"]
-	for i := range requests {
-		requests[i].Arrived, requests[i].Deadline = first.now.Mono, first.now.Mono+time.Second
-		first.Submit(first.now, &requests[i], &first.out)
-	}
-	first.Tick(first.now, &first.out)
-	answers := c.carryOut(first)
-	for i := 0; i < len(c.queue); i++ {
-		s := c.shards[c.queue[i].To]
-		s.Deliver(s.now, &c.queue[i], &s.out)
-		answers += c.carryOut(s)
-	}
-	if c.queue = c.queue[:0]; answers != len(requests) {
-		c.t.Fatalf("%d of %d requests have succeeded", answers, len(requests))
+	c.submit("n1", requests...)
+	if successes := c.deliverAll(); successes != len(requests) {
+		c.t.Fatalf("%d of %d requests have succeeded", successes, len(requests))
 	}
 }
 
-// carryOut makes the writes of a shard durable, and queues the messages of its coordinator and replica. It returns the number of successes.
-func (c *owners) carryOut(s *testShard) (successes int) {
+// submit submits some requests in one drain.
+func (c *owners) submit(to id.Node, requests ...core.Request) {
+	s := c.shards[to]
+	for i := range requests {
+		requests[i].Arrived, requests[i].Deadline = s.now.Mono, s.now.Mono+time.Second
+		s.Submit(s.now, &requests[i], &s.out)
+	}
+	s.Tick(s.now, &s.out)
+	c.carryOut(s)
+}
+
+// deliverAll delivers messages until none is left, and returns how many requests have succeeded.
+func (c *owners) deliverAll() (successes int) {
+	for i := 0; i < len(c.queue); i++ {
+		s := c.shards[c.queue[i].To]
+		s.Deliver(s.now, &c.queue[i], &s.out)
+		c.carryOut(s)
+	}
+	successes, c.successes, c.queue = c.successes, 0, c.queue[:0]
+	return successes
+}
+
+// carryOut makes the writes of a shard durable, and queues the messages of its coordinator and replica.
+func (c *owners) carryOut(s *testShard) {
 	for range 2 { // the second time for what has waited for the disk
 		for _, w := range s.out.Writes {
-			c.cost.storedBytes += len(w.Key) + len(w.Value)
+			c.cost.storedBytes += len(w.Key) + len(w.Value) - w.Kept
 		}
 		for _, sends := range [][]core.Envelope{s.out.Sends, s.out.SendsHeld} {
 			for _, e := range sends {
@@ -88,26 +104,27 @@ func (c *owners) carryOut(s *testShard) (successes int) {
 			}
 		}
 		for _, r := range s.out.Replies {
+			c.latest = r.Result
 			if r.Result.Code == core.CodeOK {
-				successes++
+				c.successes++
 			}
 		}
 		s.commit()
 	}
-	return successes
 }
 
 func (c *owners) send(e core.Envelope) {
-	if e.Req.Machine() != core.MachineCoordinator {
+	_, isWrite := e.Msg.(*core.Apply)
+	if e.Req.Machine() != core.MachineCoordinator || isWrite && slices.Contains(c.missWrites, e.To) {
 		return
 	}
 	c.queue = append(c.queue, e)
 	c.cost.messages++
 	switch m := e.Msg.(type) {
 	case *core.Apply:
-		c.cost.sentBytes += m.Set.Size()
+		c.cost.sentBytes += m.Set.Size() + m.Summary.Size()
 	case *core.ReadReply:
-		c.cost.sentBytes += m.Set.Size()
+		c.cost.sentBytes += m.Set.Size() + m.Summary.Size()
 	}
 }
 
@@ -129,9 +146,13 @@ func (c *owners) measure(prefix string, r core.Request, copies int) jobCost {
 		c.run(requests...)
 	}
 	runtime.ReadMemStats(&after)
-	n := jobKeys * copies
+	return c.cost.per(jobKeys*copies, &before, &after)
+}
+
+// per returns the cost of one of n requests, with the allocations between two moments.
+func (c jobCost) per(n int, before, after *runtime.MemStats) jobCost {
 	return jobCost{
-		c.cost.lookups / n, c.cost.messages / n, c.cost.sentBytes / n, c.cost.storedBytes / n,
+		c.lookups / n, c.messages / n, c.sentBytes / n, c.storedBytes / n,
 		int(after.Mallocs-before.Mallocs) / n, int(after.TotalAlloc-before.TotalAlloc) / n,
 	}
 }
@@ -166,11 +187,15 @@ func TestCostOfJobs(t *testing.T) {
 		{"ten hits at once", "rate", changeRequest(types.Value, ""), 10, jobCost{0, 0, 40, 45, 4, 450}},
 		{"cart", "cart", changeRequest(types.Map, "item7"), 1, jobCost{0, 6, 200, 3500, 47, 24500}},
 	} {
-		got, most := c.measure(job.keys, job.request, job.copies), job.most
-		t.Logf("%s: %+v", job.name, got)
-		movesMore := got.lookups > most.lookups || got.messages > most.messages || got.sentBytes > most.sentBytes || got.storedBytes > most.storedBytes
-		if movesMore || got.allocations > most.allocations || got.allocatedBytes > most.allocatedBytes {
-			t.Errorf("%s costs %+v; the limits are %+v", job.name, got, most)
-		}
+		c.measure(job.keys, job.request, job.copies).mustBeWithin(t, job.name, job.most)
+	}
+}
+
+func (c jobCost) mustBeWithin(t *testing.T, name string, most jobCost) {
+	t.Helper()
+	t.Logf("%s: %+v", name, c)
+	movesMore := c.lookups > most.lookups || c.messages > most.messages || c.sentBytes > most.sentBytes || c.storedBytes > most.storedBytes
+	if movesMore || c.allocations > most.allocations || c.allocatedBytes > most.allocatedBytes {
+		t.Errorf("%s costs %+v; the limits are %+v", name, c, most)
 	}
 }

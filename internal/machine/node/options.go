@@ -39,6 +39,8 @@ type Options struct {
 	JournalBytes     int    // see replica.Config
 	SliceBytes       int    // see handoff.Config; 0 unless the engine has core.Bulk
 	ChunkKeys        int    // see handoff.Config
+	IndexBytes       int    // memory for the indexes of large sets and maps, for all shards together
+	LargeVersions    int    // see replica.Config
 	SmallTreeKeys    int    // see replica.Config
 	PageKeys         int    // see replica.Config
 

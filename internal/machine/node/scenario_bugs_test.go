@@ -18,6 +18,9 @@ func TestScenariosNeedTheirRules(t *testing.T) {
 		{Name: "collections-lost-page", Bug: bug.CollectionsWithoutIndex, Run: collectionsLostPage},
 		{Name: "removed-stranger", Bug: bug.ServeStrangers, Run: removedStranger},
 		{Name: "read-gap-division", Bug: bug.IgnoreStamp, Run: readGapDivision},
+		{Name: "summary-after-missed-removal", Bug: bug.SummaryUnchecked, Run: summaryAfterMissedRemoval},
+		{Name: "excerpt-after-missed-writes", Bug: bug.ExcerptWithoutExpiry, Run: excerptAfterMissedWrites},
+		{Name: "excerpts-without-sample", Bug: bug.ExcerptsUnchecked, Run: excerptsWithoutSample},
 	})
 	coretest.RunScenariosWithBugs(t, shutdownScenarios())
 }

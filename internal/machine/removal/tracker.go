@@ -61,6 +61,14 @@ func (t *Tracker) Changed(at ring.Position, set version.Siblings) {
 	}
 }
 
+// NeedsWhole reports whether a round may look at the versions that Changed gets.
+func (t *Tracker) NeedsWhole(at ring.Position) bool {
+	return len(t.tracks) > 0 && slices.ContainsFunc(t.tracks[t.layout.At(at)], func(k *track) bool {
+		_, confirmed := k.digests[at]
+		return confirmed || k.empty
+	})
+}
+
 // earn lets a delete, or a write with a TTL, pay for the removal of two such keys.
 func (t *Tracker) earn(set version.Siblings) {
 	const keys, readsInRound = 2, 2

@@ -37,10 +37,18 @@ type cache struct {
 type cacheEntry struct {
 	key        string // store key of the data or hint record
 	value      []byte // the encoded record
-	record     record // decoded from value, shares its memory
+	record     record // decoded from value, shares its memory; read it with decoded
 	batch      uint64 // the batch that makes it durable, or 0 if it is
 	deleted    bool   // the pending write removes the record
 	referenced bool   // read since the hand passed
+}
+
+// decoded returns the record. After a change of a large key, the entry has only an excerpt until this is called.
+func (e *cacheEntry) decoded() record {
+	if e.record.isExcerpt {
+		e.record = mustDecode(e.value)
+	}
+	return e.record
 }
 
 const (

@@ -69,7 +69,7 @@ func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out
 // keys whose removal is pending, and those that the disk has lost.
 func (r *Replica) isNew(c *core.Copy, own []keyedRecord) bool {
 	_, found := slices.BinarySearchFunc(own, c.Key.Data(), func(e keyedRecord, k []byte) int { return bytes.Compare(e.key, k) })
-	found = found || r.store.cache.find(c.Key.Data()) != nil
+	found = found || r.store.cache.find(c.Key.Data()) != nil || r.store.large.find(c.Key.Data()) != nil
 	return c.Record != nil && (!found || bug.On(bug.IngestOverLocal)) && r.dropped(c.Key).IsEmpty()
 }
 

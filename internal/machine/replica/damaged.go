@@ -39,20 +39,20 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 // rewriteCached writes a lost record again if it is in the cache. It reports whether it
 // is there.
 func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
-	cached := r.store.cache.findOrUnpack(key)
-	if cached == nil {
+	rec, batch, found := r.store.inMemory(key)
+	if !found {
 		return false
 	}
 	if core.IsDataKey(key) {
 		r.rebuildTree(r.trees.partitionAt(core.DataPosition(key))) // a scan for the tree may have skipped the record
 	}
-	if cached.batch != 0 {
+	if batch != 0 {
 		return true
 	}
 	if _, err := r.store.base.Get(key); !errors.Is(err, core.ErrDamaged) {
 		return true // written again since then; other errors appear when it is read
 	}
-	r.store.put(key, cached.record, out)
+	r.store.put(key, rec, out)
 	return true
 }
 
@@ -60,7 +60,7 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 // rebuilds all hash trees and indexes, and counts all hints.
 func (r *Replica) checkEverything(out *core.Out) {
 	r.store.cache.dropPacked() // checking millions of records would take minutes
-	for _, key := range r.store.cache.keys() {
+	for _, key := range r.store.keysInMemory() {
 		r.rewriteCached(key, out)
 	}
 	r.distrustTrees(out)

@@ -19,6 +19,7 @@
 //	damaged.go, carry.go    lost records, and disks that are old copies
 //	overlay.go, cache.go    the store with the writes that are not durable yet
 //	packed.go               the records that the cache has evicted, in little memory
+//	large.go, indexes.go    large sets and maps, which are changed in place
 //	record.go, owners.go    the formats on disk
 //	inspect.go              stored records, for tools and status output
 //

@@ -15,6 +15,8 @@ func (*droppedClock) Changed(ring.Position, version.Siblings) {}
 
 func (r *droppedClock) Dropped(core.Key) version.Clock { return r.clock }
 
+func (*droppedClock) NeedsWhole(ring.Position) bool { return true }
+
 // TestDroppedEntriesDoNotReturn checks that clock entries can be dropped from a key
 // that changes, and that peers and clients that still have them do not bring them back.
 func TestDroppedEntriesDoNotReturn(t *testing.T) {

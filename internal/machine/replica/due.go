@@ -55,7 +55,7 @@ func dueOf(storeKey []byte, rec *record) due {
 	if core.IsHintKey(storeKey) {
 		return due{never, d[core.DueDrop], never, never, never, never}
 	}
-	if rec.set.Clock.Len() > id.ShortenClockEntries && rec.set.Unused() > 0 {
+	if rec.set.Clock.Len() > id.ShortenClockEntries && rec.hasUnusedEntries() {
 		d[core.DueClock] = 0
 	}
 	return d

@@ -23,7 +23,7 @@ import (
 // BenchmarkLargeKey measures how long one step for a key with types.MaxFields fields holds the loop. It reports the
 // median CPU time of the thread, so other programs on the machine matter little.
 func BenchmarkLargeKey(b *testing.B) {
-	for _, k := range []largeKey{
+	for _, k := range []benchKey{
 		{name: "set", typ: types.Set, action: types.Put, writers: 1},
 		{name: "counters", typ: types.Map, action: types.Add, writers: 1},
 		{name: "counters-of-3-nodes", typ: types.Map, action: types.Add, writers: 3},
@@ -38,8 +38,8 @@ func BenchmarkLargeKey(b *testing.B) {
 	}
 }
 
-// largeKey is a set or map with as many fields as are allowed. Each of the writers has changed each field.
-type largeKey struct {
+// benchKey is a set or map with as many fields as are allowed. Each of the writers has changed each field.
+type benchKey struct {
 	name    string
 	typ     types.Type
 	action  types.Action
@@ -57,7 +57,7 @@ type largeStep struct {
 	run    func(r *Replica, out *core.Out)
 }
 
-func (k *largeKey) fill(b *testing.B) {
+func (k *benchKey) fill(b *testing.B) {
 	for i, node := range []id.Node{"a", "b", "c"}[:k.writers] {
 		r := largeReplica(b, node, record{set: k.set}, false)
 		mustWrite(b, r, k.update(byte(i+1), types.MaxFields), new(core.Out))
@@ -69,7 +69,7 @@ func (k *largeKey) fill(b *testing.B) {
 }
 
 // update returns a write that changes n fields, after a quorum has returned the key.
-func (k *largeKey) update(writeID byte, n int) core.LocalWrite {
+func (k *benchKey) update(writeID byte, n int) core.LocalWrite {
 	u := &types.Update{Type: k.typ}
 	for i := range n {
 		u.Changes = append(u.Changes, types.Change{Action: k.action, Field: fmt.Append(nil, "field-", i), Value: k.value, Number: 1})
@@ -79,12 +79,12 @@ func (k *largeKey) update(writeID byte, n int) core.LocalWrite {
 	return w
 }
 
-func (k *largeKey) write(w version.Write) core.LocalWrite {
+func (k *benchKey) write(w version.Write) core.LocalWrite {
 	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Lives: true, Write: w}
 }
 
 // restore returns the write that restores the key from a backup, which has one version for each field.
-func (k *largeKey) restore() core.LocalWrite {
+func (k *benchKey) restore() core.LocalWrite {
 	var writes []version.Write
 	for i, v := range k.set.Versions[:types.MaxFields] {
 		w := version.Write{Kind: v.Kind, Data: v.Data}
@@ -94,7 +94,7 @@ func (k *largeKey) restore() core.LocalWrite {
 	return core.LocalWrite{Key: core.NewKey("k"), Wall: 1, Write: writes[0], More: writes[1:]}
 }
 
-func (k *largeKey) steps(b *testing.B) []largeStep {
+func (k *benchKey) steps(b *testing.B) []largeStep {
 	key, full := core.NewKey("k"), record{epoch: k.epoch, set: k.set}
 	write := func(w core.LocalWrite) func(*Replica, *core.Out) {
 		return func(r *Replica, out *core.Out) { mustWrite(b, r, w, out) }

@@ -17,6 +17,7 @@ type overlay struct {
 	batch   uint64
 	cache   cache
 	missing missingKeys
+	large   *largeKeys
 	pending []pendingWrite // writes, in the order of their batches
 	sealed  bool           // this batch has an ingest, whose records neither the cache nor the engine has yet
 }
@@ -30,7 +31,8 @@ type pendingWrite struct {
 }
 
 func newOverlay(base core.Store, c Config) overlay {
-	return overlay{base: base, watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes)}
+	large := &largeKeys{limit: c.IndexBytes, byKey: make(map[string]*largeKey)}
+	return overlay{base: base, large: large, watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes)}
 }
 
 // get returns the record of a store key, and the batch that makes this state durable,
@@ -38,7 +40,10 @@ func newOverlay(base core.Store, c Config) overlay {
 func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error) {
 	invariant.Require(!o.sealed, "no record is read between an ingest and the end of its batch")
 	if e := o.cache.get(key); e != nil {
-		return e.record, !e.deleted, e.batch, nil
+		return e.decoded(), !e.deleted, e.batch, nil
+	}
+	if x := o.large.find(key); x != nil { // requests rely on what they have found in it, even if the disk has lost the record
+		return x.record(), true, 0, nil
 	}
 	if o.missing.has(key) {
 		return record{}, false, 0, nil
@@ -60,6 +65,20 @@ func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error
 	return r, true, 0, nil
 }
 
+// inMemory returns a record that the cache or an index has, and the batch that makes it durable.
+func (o *overlay) inMemory(key []byte) (r record, batch uint64, found bool) {
+	if e := o.cache.findOrUnpack(key); e != nil {
+		return e.decoded(), e.batch, true
+	}
+	if x := o.large.find(key); x != nil {
+		return x.record(), 0, true
+	}
+	return record{}, 0, false
+}
+
+// keysInMemory returns at least the keys of those records, except the packed ones.
+func (o *overlay) keysInMemory() [][]byte { return append(o.cache.keys(), o.large.keys()...) }
+
 // put stores a record.
 func (o *overlay) put(key []byte, r record, out *core.Out) {
 	value, r := r.encode()
@@ -80,8 +99,15 @@ func (o *overlay) remove(key []byte, out *core.Out) {
 
 // track adds a write to the cache and to the pending ones, and notifies the watcher.
 func (o *overlay) track(key []byte, w cacheEntry) {
+	if !w.record.isExcerpt {
+		o.large.dropIndex(key)
+	}
 	if o.watch != nil {
-		o.watch.Changed(core.DataPosition(key), w.record.set)
+		at, set := core.DataPosition(key), w.record.set
+		if w.record.isExcerpt && o.watch.NeedsWhole(at) {
+			set = o.large.find(key).index.Set().Siblings()
+		}
+		o.watch.Changed(at, set)
 	}
 	o.missing.remove(key)
 	o.pending = append(o.pending, pendingWrite{batch: w.batch, index: o.cache.setPending(key, w)})
@@ -193,7 +219,7 @@ func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64, err error) {
 		c := &w.overlay.cache
 		p := &c.entries[c.index[key]]
 		invariant.Check(p.key == key && p.batch != 0, "a write stays in the cache until it is durable")
-		return keyedRecord{key: []byte(key), record: p.record}, !p.deleted, p.batch, nil
+		return keyedRecord{key: []byte(key), record: p.decoded()}, !p.deleted, p.batch, nil
 	}
 	s := w.stored[0]
 	w.stored = w.stored[1:]

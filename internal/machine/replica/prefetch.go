@@ -14,7 +14,7 @@ var errUncached = errors.New("a page is not in memory")
 
 // IsCached reports whether the replica of a key is probably in memory, or is known to be missing.
 func (r *Replica) IsCached(key core.Key) bool {
-	return r.store.cache.has(key.Data()) || r.store.missing.has(key.Data())
+	return r.store.cache.has(key.Data()) || r.store.missing.has(key.Data()) || r.store.large.find(key.Data()) != nil
 }
 
 // cachedTrees returns the trees as far as they are in memory. It calls missing with the store key of a page that is not.

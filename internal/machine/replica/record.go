@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -26,6 +27,15 @@ type record struct {
 	// kept in memory. It saves a write from hashing the set that it replaces.
 	hash merkle.Hash
 	due  *expiry.Due // of the set, or nil; kept in memory like hash
+	// isExcerpt says that set is only an excerpt of a large key. hash and hasUnused then describe the whole set.
+	isExcerpt, hasUnused bool
+}
+
+func (r *record) hasUnusedEntries() bool {
+	if r.isExcerpt {
+		return r.hasUnused
+	}
+	return r.set.Unused() > 0
 }
 
 // fewVersions is the most versions of a record whose due times are not worth the memory to keep them.
@@ -35,6 +45,9 @@ const fewVersions = 32
 // uses only EncodingRaw. A layer of the storage may compress the rest (package compressed).
 // The hash trees cover sets and not records. So they are equal on owners that use different
 // encodings.
+//
+// The fields that the flags name follow, and then the set. Since core.FormatSummaries, changes may follow the set. Each has a
+// new beginning of the record, up to the set, and a version.Change with the new clock.
 const (
 	RecordFormat = 1
 	EncodingRaw  = 0 // plain
@@ -91,47 +104,77 @@ func (r record) appendHead(head []byte) []byte {
 
 // decodeRecord decodes a stored record. The result shares the memory of b.
 func decodeRecord(b []byte) (record, error) {
+	r, rest, err := decodeHead(b)
+	if err != nil {
+		return record{}, err
+	}
+	if r.set, rest, err = version.DecodeSiblings(rest); err != nil {
+		return record{}, fmt.Errorf("stored record: %w", err)
+	}
+	if len(rest) == 0 {
+		return r, nil
+	}
+	if r, err = applyChanges(version.NewMutable(r.set), rest); err != nil {
+		return record{}, fmt.Errorf("stored record has %d bytes too many, which are no valid changes: %w", len(rest), err)
+	}
+	return r, nil
+}
+
+// applyChanges returns the record after the changes in b.
+func applyChanges(set *version.Mutable, b []byte) (r record, err error) {
+	for len(b) > 0 {
+		if r, b, err = decodeHead(b); err != nil {
+			return r, err
+		}
+		change, clock, rest, err := version.DecodeChange(b)
+		if err != nil {
+			return r, err
+		}
+		if !set.Fits(&change, clock) {
+			return r, errors.New("a change does not fit the versions before it")
+		}
+		set.Apply(&change, clock)
+		b = rest
+	}
+	r.set = set.Siblings()
+	return r, nil
+}
+
+// decodeHead is the reverse of appendHead.
+func decodeHead(b []byte) (record, []byte, error) {
 	if len(b) < 3 {
-		return record{}, fmt.Errorf("stored record has %d bytes; at least 3 are needed", len(b))
+		return record{}, nil, fmt.Errorf("stored record has %d bytes; at least 3 are needed", len(b))
 	}
 	if b[0] != RecordFormat {
-		return record{}, fmt.Errorf("stored record has format %d; this program reads format %d; use the newer version that wrote it", b[0], RecordFormat)
+		return record{}, nil, fmt.Errorf("stored record has format %d; this program reads format %d; use the newer version that wrote it", b[0], RecordFormat)
 	}
 	if b[1] != EncodingRaw {
-		return record{}, fmt.Errorf("stored record has encoding %d; this program reads encoding %d; use the newer version that wrote it", b[1], EncodingRaw)
+		return record{}, nil, fmt.Errorf("stored record has encoding %d; this program reads encoding %d; use the newer version that wrote it", b[1], EncodingRaw)
 	}
 	var r record
 	var err error
 	flags, rest := b[2], b[3:]
 	if flags&^(flagEpoch|flagOwners|flagArrival) != 0 {
-		return record{}, fmt.Errorf("stored record has unknown flags %#x", flags)
+		return record{}, nil, fmt.Errorf("stored record has unknown flags %#x", flags)
 	}
 	if flags&flagEpoch != 0 {
 		if r.epoch, rest, err = decodeEpoch(rest); err != nil {
-			return record{}, err
+			return record{}, nil, err
 		}
 	}
 	if flags&flagOwners != 0 {
 		if r.owners, rest, err = decodeOwners(rest); err != nil {
-			return record{}, err
+			return record{}, nil, err
 		}
 	}
 	if flags&flagArrival != 0 {
 		var n int
 		if r.arrival, n = binary.Uvarint(rest); r.arrival == 0 {
-			return record{}, fmt.Errorf("stored record has a damaged number of its change")
+			return record{}, nil, fmt.Errorf("stored record has a damaged number of its change")
 		}
 		rest = rest[n:]
 	}
-	set, rest, err := version.DecodeSiblings(rest)
-	if err != nil {
-		return record{}, fmt.Errorf("stored record: %w", err)
-	}
-	if len(rest) > 0 {
-		return record{}, fmt.Errorf("stored record has %d bytes too many", len(rest))
-	}
-	r.set = set
-	return r, nil
+	return r, rest, nil
 }
 
 func decodeEpoch(b []byte) (version.Epoch, []byte, error) {

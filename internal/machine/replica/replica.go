@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes, SmallTreeKeys, PageKeys and Watch are optional.
+// Config configures a Replica. The fields from CacheBytes on are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -36,6 +36,9 @@ type Config struct {
 	SmallTreeKeys int
 	// PageKeys is the most keys in a page of the index of rows. 0 means the default; tests set it lower.
 	PageKeys int
+	// LargeVersions is the number of versions from which a set or map gets an index, or 0 if none does. IndexBytes limits the memory
+	// of these indexes.
+	LargeVersions, IndexBytes int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -46,6 +49,8 @@ type Watcher interface {
 	// and the new sibling set. The set is empty if the record was removed. It is not called when
 	// a replica only loses the data of expired values.
 	Changed(at ring.Position, set version.Siblings)
+	// NeedsWhole reports whether Changed must get the whole set of a key. Otherwise it may get an excerpt.
+	NeedsWhole(at ring.Position) bool
 	// Dropped returns the clock entries that this node has recently removed from a key
 	// with Drop. Peers and clients may still send them, and the replica ignores them.
 	Dropped(key core.Key) version.Clock
@@ -68,6 +73,8 @@ type Replica struct {
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
 	unfilled []bool          // by partition; see IsFilled
 	ingested ring.Partition  // of the latest ingest
+	// largeVersions is Config.LargeVersions once the members have agreed on core.FormatSummaries, and 0 until then.
+	largeVersions int
 }
 
 // New returns a Replica for the content of base.
@@ -82,7 +89,11 @@ func New(c Config, base core.Store) *Replica {
 func (r *Replica) Alarms() core.Alarms { return r.alarms }
 
 // Cache returns the counters of the record cache.
-func (r *Replica) Cache() core.CacheCounters { return r.store.cache.counters() }
+func (r *Replica) Cache() core.CacheCounters {
+	c := r.store.cache.counters()
+	c.Bytes += uint64(r.store.large.size)
+	return c
+}
 
 // Conflict counts a set that a peer has refused because of equal dots with different
 // data.
@@ -92,6 +103,7 @@ func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 // since the previous call.
 func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
+	r.fitPacked()
 	r.rows.endBatch((r.config.CacheBytes + r.config.PackedBytes) / pageCacheShare)
 	r.journal.write, r.store.sealed = core.Write{}, false
 	n := r.store.batch
@@ -109,11 +121,16 @@ func (r *Replica) Durable(n uint64) {
 // Read returns the siblings of a key, and the batch that makes them durable. The set is
 // empty if the key is missing. If the store fails, it sets out.Failed.
 func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+	rec, batch := r.readRecord(key, out)
+	return rec.set, batch
+}
+
+func (r *Replica) readRecord(key core.Key, out *core.Out) (record, uint64) {
 	rec, _, batch, _ := r.load(key.Data(), out)
 	if bug.On(bug.ReadUndurable) {
-		return rec.set, 0
+		return rec, 0
 	}
-	return rec.set, batch
+	return rec, batch
 }
 
 // dropped returns the clock entries that the replica of a key must ignore.
@@ -220,6 +237,11 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return r.writeHint(w, out)
 	}
 	w.Context = w.Context.Without(r.dropped(w.Key))
+	if w.Large {
+		if result, ok := r.writeLarge(w, out); ok {
+			return result
+		}
+	}
 	dataKey := w.Key.Data()
 	rec, _, batch, ok := r.load(dataKey, out)
 	if !ok {
@@ -261,15 +283,16 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 // record's actor than this node has minted. Then the disk has lost data. It counts this
 // as an alarm.
 func (r *Replica) detectLostData(rec record, outside version.Clock) bool {
-	if rec.epoch.IsZero() || rec.epoch.Start != r.config.Start {
-		return false
+	lost := r.hasLostData(rec.epoch, rec.set.Clock, outside)
+	if lost {
+		r.alarms.LostData++
 	}
-	a := version.Actor{Node: r.config.Self, Epoch: rec.epoch}
-	if outside.Max(a) <= rec.set.Clock.Max(a) {
-		return false
-	}
-	r.alarms.LostData++
-	return true
+	return lost
+}
+
+func (r *Replica) hasLostData(epoch version.Epoch, stored, outside version.Clock) bool {
+	a := version.Actor{Node: r.config.Self, Epoch: epoch}
+	return !epoch.IsZero() && epoch.Start == r.config.Start && outside.Max(a) > stored.Max(a)
 }
 
 // freshEpoch returns a new epoch that neither clock has. Only a forged clock can have a

@@ -474,4 +474,6 @@ type watcher []ring.Position
 
 func (w *watcher) Changed(at ring.Position, _ version.Siblings) { *w = append(*w, at) }
 
+func (*watcher) NeedsWhole(ring.Position) bool { return true }
+
 func (w *watcher) Dropped(core.Key) version.Clock { return version.Clock{} }

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"bytes"
-
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -31,13 +29,17 @@ func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out)
 // the only copies, and would make the node ignore a repair. Anti-entropy gets the others from the other owners.
 func (r *Replica) repairLoss(p ring.Partition, out *core.Out) {
 	r.store.cache.dropPacked()
-	for _, key := range r.store.cache.keys() {
-		cached := r.store.cache.find(key)
-		if cached.batch != 0 || !core.IsDataKey(key) || r.trees.partitionAt(core.DataPosition(key)) != p {
+	for _, key := range r.store.keysInMemory() {
+		if !core.IsDataKey(key) || r.trees.partitionAt(core.DataPosition(key)) != p {
 			continue
 		}
-		if stored, _ := r.store.base.Get(key); !bytes.Equal(stored, cached.value) { // a failure appears at the next read
-			r.store.put(key, cached.record, out)
+		rec, batch, found := r.store.inMemory(key)
+		if !found || batch != 0 {
+			continue
+		}
+		stored, _ := recordIn(r.store.base, key) // a failure appears at the next read
+		if stored.epoch != rec.epoch || stored.arrival != rec.arrival || !stored.set.Equal(rec.set) {
+			r.store.put(key, rec, out)
 			r.rebuildTree(p)
 			r.trees.find(p).removeSaved(p, out)
 		}

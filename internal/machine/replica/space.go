@@ -80,3 +80,13 @@ func (s *space) reserve(key core.Key, before, after version.Siblings) bool {
 	s.used += need
 	return true
 }
+
+// take counts the bytes of a record, if there is space for them.
+func (s *space) take(key core.Key, size int) bool {
+	need := uint64(key.Len() + size + recordOverhead)
+	if !s.has(need) {
+		return false
+	}
+	s.used += need
+	return true
+}

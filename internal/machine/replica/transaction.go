@@ -23,9 +23,12 @@ type transaction struct {
 	pastExpiry int64
 }
 
-// applyTransaction is applyUpdate for a transaction. The result has no delta, so each owner gets all steps at once.
+// applyTransaction is applyUpdate for a transaction. Each owner gets all steps at once.
 func (r *Replica) applyTransaction(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	found := types.SnapshotOf(known, w.Wall)
+	found := w.Found
+	if found == nil {
+		found = types.SnapshotOf(known, w.Wall)
+	}
 	if bug.On(bug.CompareOnlyRead) {
 		found = types.SnapshotOf(w.Known, w.Wall)
 	}
@@ -47,7 +50,7 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 		return rec, core.LocalResult{Code: code}
 	}
 	rec.epoch, rec.set = actor.Epoch, t.set
-	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found}
+	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found, Previous: known}
 }
 
 // apply applies or skips a step. Any other code than CodeOK fails the whole transaction.

@@ -58,6 +58,10 @@ func (pt *partitionTree) isWorthSaving() bool {
 // live layout, and removes the other trees. BuildTrees builds them.
 func (r *Replica) SetView(v *core.View) {
 	r.due.since, r.journal.allowed = v.Indexed, v.Agreed >= core.FormatCells
+	r.largeVersions = 0
+	if v.Agreed >= core.FormatSummaries {
+		r.largeVersions = r.config.LargeVersions
+	}
 	l := v.ReadLayout()
 	if l == nil {
 		return
@@ -210,7 +214,9 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if oldHash.IsZero() {
 		oldHash = t.hash(key, before.set)
 	}
-	newHash = t.hash(key, after.set)
+	if newHash = after.hash; !after.isExcerpt {
+		newHash = t.hash(key, after.set)
+	}
 	c := merkle.ChangeOf(t.offset(dataKey), oldHash, newHash)
 	if journaled && newHash != oldHash && !bug.On(bug.TreeOutlivesWrite) {
 		r.logChange(p, pt, c, out)

@@ -57,6 +57,9 @@ const (
 	// lets pebble begin the log of package writeback.
 	FormatTransactions Format = 17
 
+	// FormatSummaries adds the summaries and excerpts of large sets and maps, and stored records that end with changes.
+	FormatSummaries Format = 18
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatTransactions
+	FormatNewest = FormatSummaries
 )

@@ -22,6 +22,10 @@ type LocalWrite struct {
 	More []version.Write
 	// Update is set for a change of a counter, set or map. Then Write has only the ID, the time and the expiry.
 	Update *types.Update
+	// Large says that the Update is for some fields of a large key, and that the result may have a Summary.
+	Large bool
+	// Found is what a transaction finds. The replica sets it if it applies the steps to an excerpt, and the sender needs all fields.
+	Found *types.Snapshot
 	// Known is what a quorum has returned, if the coordinator has read the key first. An Update merges it into the
 	// replica. Other writes take from it which amounts of a counter they replace.
 	Known version.Siblings
@@ -75,6 +79,12 @@ const (
 	EarlierIncomplete
 )
 
+// LazySet is one state of a large set.
+type LazySet struct {
+	Get  func() version.Siblings // its first call may take milliseconds
+	Size int                     // about that of the encoded set
+}
+
 // LocalResult is the result of a LocalWrite.
 type LocalResult struct {
 	// Code is CodeOK if the version was written. Otherwise it is CodeTooManySiblings,
@@ -83,6 +93,9 @@ type LocalResult struct {
 	Code Code
 	// Set is the replica's sibling set after the write.
 	Set version.Siblings
+	// Summary and Whole take the place of Set, Delta and Previous if they are not nil.
+	Summary *version.Summary
+	Whole   *LazySet
 	// Delta is that of an Update, as in types.Result. It is empty if other owners need the whole set. It is sent only while the
 	// members have not agreed on FormatDifferences.
 	Delta version.Siblings

@@ -74,6 +74,8 @@ type (
 		// Whole is 0 unless Set has only the difference that a write has made. Then it is the DigestOf the whole set, and
 		// the receiver answers RefusedDifference unless its merge has this digest. It needs FormatDifferences.
 		Whole uint64
+		// Summary stands for Set if it is not nil. The receiver answers RefusedDifference if it needs the set. It needs FormatSummaries.
+		Summary *version.Summary
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct {
@@ -102,9 +104,10 @@ type (
 	// Relay gives a sibling set to an owner in another datacentre. The receiver merges it, and passes it on to the other
 	// owners there. It may be repeated. Reply: Relayed.
 	Relay struct {
-		Key   Key
-		Set   version.Siblings
-		Whole uint64 // as in Apply
+		Key     Key
+		Set     version.Siblings
+		Whole   uint64           // as in Apply
+		Summary *version.Summary // as in Apply
 	}
 	// Relayed says that each owner in the receiver's datacentre durably has the set of a Relay, or that the receiver has
 	// a durable marker for it.
@@ -119,10 +122,17 @@ type (
 		Write version.WriteID
 		// Known is the DigestOf a set that the sender has, or 0.
 		Known uint64
+		// Names allows an excerpt for these fields as the answer. Since, which is the clock of the sender's replica, allows a summary. At most
+		// one of both is set. They need FormatSummaries.
+		Names types.Names
+		Since *version.Clock
 	}
 	// ReadReply has the durable sibling set, which is empty if there is none.
 	ReadReply struct {
 		Set version.Siblings
+		// Excerpt says that Set, or the set that Same stands for, is only an excerpt. Summary stands for Set if it is not nil.
+		Excerpt bool
+		Summary *version.Summary
 		// Replaced answers Read.Write. It has the dots of the write's replaced versions, and is nil if there are none.
 		// An older release does not name the dots, so its clock is empty.
 		Replaced *version.Clock

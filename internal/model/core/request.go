@@ -22,6 +22,7 @@ type Request struct {
 	// The arguments of the operations. Each has its own type, so nothing is decoded on the way.
 	Value   []byte        // of OpPut
 	Update  *types.Update // of OpUpdate; checked, and immutable
+	Names   types.Names   // of an OpGet with Options.Typed; if it is not nil, the result may be an excerpt for these fields
 	Restore *Restore      // of OpRestore
 	Slice   []RestoredKey // of OpRestoreSlice; sorted, without duplicates, and immutable
 	Range   *Range        // of OpSum, OpList and OpGuardedList

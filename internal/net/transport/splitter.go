@@ -187,6 +187,9 @@ func repeats(a, b *core.Envelope) bool {
 		return ok
 	case *core.Apply:
 		a, ok := a.Msg.(*core.Apply)
+		if ok && a.Summary != nil && b.Summary != nil { // a write has one summary
+			return true
+		}
 		return ok && len(a.Set.Versions) > 0 && len(a.Set.Versions) == len(b.Set.Versions) && &a.Set.Versions[0] == &b.Set.Versions[0]
 	}
 	return false

@@ -28,7 +28,7 @@ func (s *Service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynam
 }
 
 func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
-	q.Options.Typed = true
+	q.Options.Typed, q.Names = true, types.NamesOf(m.Names...)
 	return s.parseRead(q, m)
 }
 

@@ -64,6 +64,39 @@ func TestTransactionsAsInDatabase1(t *testing.T) {
 	}
 }
 
+// The commands for a large set or hash work on an excerpt of it. The keys grow and shrink across the size from which they do.
+func TestLargeKeysAsInDatabase1(t *testing.T) {
+	t.Parallel()
+	addr := startNode(t, localConditions).Addr()
+	ordinary, guarded := connect(t, addr), connect(t, addr)
+	guarded.want("+OK", "SELECT", "1")
+	soon := time.Now().Add(time.Hour).Unix()
+	common := "|EXPIREAT $key $time|PERSIST $key|EXPIRETIME $key|EXISTS $key|TYPE $key"
+	for key, all := range map[string]string{
+		"set":  "SADD set $name|SADD set $name x|SREM set $name|SISMEMBER set $name|SMISMEMBER set $name y|SCARD set|HGET set $name",
+		"hash": "HSET hash $name 5|HINCRBY hash $name 2|HSETNX hash $name x|HDEL hash $name|HGET hash $name|HMGET hash $name 0|HLEN hash",
+	} {
+		rng, choices := rand.New(rand.NewPCG(1, 2)), strings.Split(all+common, "|")
+		for range 1500 {
+			commands := make([]string, 1+rng.IntN(3))
+			for i := range commands {
+				arguments := strings.NewReplacer("$key", key, "$name", fmt.Sprint(rng.IntN(95)), "$time", fmt.Sprint(soon+rng.Int64N(9)))
+				commands[i] = arguments.Replace(choices[rng.IntN(len(choices))])
+			}
+			want, got := guarded.exec(commands...), ""
+			if len(commands) == 1 {
+				ordinary.send(commands[0] + "\r\n")
+				got = "[" + ordinary.reply() + "]"
+			} else {
+				got = ordinary.exec(commands...)
+			}
+			if got != want {
+				t.Fatalf("%q\ngot  %s\nwant %s", commands, got, want)
+			}
+		}
+	}
+}
+
 // Clients of all nodes compete for the same keys.
 func TestConditionsHaveOneWinner(t *testing.T) {
 	long.Only(t)

@@ -49,7 +49,7 @@ func readKey(reader *onekey.Reader) func(*call, [][]byte) {
 		if reader.Type == types.Value {
 			c.get(c.key, nil)
 		} else {
-			c.read(nil)
+			c.add(c.key).readOnly(types.NoNames(), nil)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func readFields(reader *onekey.Reader) func(*call, [][]byte) {
 
 // answerFromFields starts to read a set or hash, and replies with the reader's answer.
 func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
-	c.read(func(r *request) {
+	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
 		typ, fields := r.fields(q.Names)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
 			c.reserve(core.OpGet, replySize(fields, q.Names))
@@ -150,6 +150,6 @@ func countExisting(c *call, args [][]byte) {
 		if r == nil {
 			return
 		}
-		r.read(found)
+		r.readOnly(types.NoNames(), found)
 	}
 }

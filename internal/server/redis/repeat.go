@@ -39,7 +39,7 @@ func (r *request) repeat() bool {
 	r.refused++
 	time.AfterFunc(pause/2+rand.N(pause), func() {
 		r.begin(&core.Request{
-			Op: r.Op, Key: r.Key, Value: r.asked.value, Update: r.asked.update,
+			Op: r.Op, Key: r.Key, Names: r.Names, Value: r.asked.value, Update: r.asked.update,
 			Context: r.asked.context, HasContext: r.asked.hasContext, Options: r.asked.options,
 		})
 		t.server.Backend.Process()

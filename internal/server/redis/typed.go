@@ -14,6 +14,12 @@ func (r *request) read(then func(*request)) {
 	r.start(&r.Request)
 }
 
+// readOnly is read for a command that needs only the type, the expiry and some fields.
+func (r *request) readOnly(names types.Names, then func(*request)) {
+	r.Names = names
+	r.read(then)
+}
+
 // typ returns the type of the key that read has found.
 func (r *request) typ() types.Type {
 	typ, _ := types.Read(r.result.Set, now())

@@ -249,6 +249,9 @@ func (s seeded) mustBeFound(t *testing.T, change func(*sim.Plan) *sim.Plan) {
 		if !strings.HasPrefix(string(s.bug), "group-") { // so that a change of groups leaves the seeds of the other bugs valid
 			plan.Calls.MinGroup, plan.Lockstep = 0, false
 		}
+		if !strings.HasPrefix(string(s.bug), "large-") { // the same for indexes
+			plan.LargeVersions = 0
+		}
 		r := sim.Run(plan, nil)
 		missing = slices.DeleteFunc(missing, func(checker string) bool {
 			i := slices.IndexFunc(r.Violations, func(v sim.Violation) bool { return v.Checker == checker })

@@ -67,6 +67,9 @@ func (c formatChecker) checkReads(p *process, f core.Format, what any) {
 
 // formatOf returns the format that has added a request between nodes, or 0 if release 0.2 has it.
 func formatOf(m core.Message) core.Format {
+	if needsSummaries(m) {
+		return core.FormatSummaries
+	}
 	switch m := m.(type) {
 	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
 		return guardedFormatOf(m)

@@ -82,6 +82,7 @@ func (c modelChecker) checkSkipped(o *operation, r *core.Result) {
 // checkAnswer checks what an operation has read. It must agree with its own context, and with the promise of a strict quorum.
 func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, fields []types.Field) {
 	k, read := o.key, c.readOf(o.began, typ, fields)
+	read.OnlyField = o.field
 	read.OneSibling = o.options.Latest || c.before != nil
 	covered, _ := k.CoveredBy(r.Context)
 	must := c.stillOwed(o, r, o.mustSee)

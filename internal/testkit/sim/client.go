@@ -57,6 +57,7 @@ type operation struct {
 	key     *keyHistory
 	op      core.Op
 	options core.Options
+	field   string // the only member or field that the client looks at; "": all
 	write   *write // nil for a get
 	// next returns what the node does with the result of a command that reads first, or nil.
 	next            func(*core.Result) *operation
@@ -443,7 +444,7 @@ func (w *workload) submit(a *attempt) {
 	}
 	a.gen, a.sent = p.gen, true
 	r := &core.Request{
-		Req: core.ReqID(a.number), Op: o.op, Key: o.key.stored(), Options: o.options,
+		Req: core.ReqID(a.number), Op: o.op, Key: o.key.stored(), Names: o.names(), Options: o.options,
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number),
 	}
 	if o.write != nil {

@@ -52,7 +52,7 @@ func commands() []command {
 	return []command{
 		{"Get", 6, nil, func(d *drawing) *operation { return d.c.get(d.w, d.k) }},
 		{"Get the latest", 2, values, (*drawing).getLatest},
-		{"Fields", 6, nil, (*drawing).read},
+		{"Fields", 6, nil, (*drawing).readFields},
 		{"Keys", 1, nil, (*drawing).list},
 		{"Put", 2, value, func(d *drawing) *operation { return d.put(nil, 0) }},
 		{"Put with a context", 3, value, func(d *drawing) *operation { return d.put(d.context(), 0) }},

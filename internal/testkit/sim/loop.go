@@ -272,6 +272,7 @@ func (w *world) carryOut(p *process, l *loop) {
 func (w *world) commit(p *process, l *loop, n uint64) {
 	out := &l.out
 	if len(out.Writes) > 0 {
+		out.Writes = core.JoinAppends(out.Writes)
 		for _, wr := range out.Writes {
 			shardStore{w, p, l}.awaitKey(wr.Key)
 		}

@@ -121,9 +121,11 @@ type ClientPlan struct {
 	TypedShare  float64 // share of operations on counters, sets and maps
 	TypedKeys   int     // number of these keys, in addition to Keys
 	LargeTypes  bool    // the sets and maps are large
-	MixedShare  float64 // share of operations on mixed keys
-	MixedKeys   int     // number of these keys, in addition to the others
-	Bursts      []Burst // times when clients work, in order
+	// LargeVersions and IndexBytes are as in node.Options.
+	LargeVersions, IndexBytes int
+	MixedShare                float64 // share of operations on mixed keys
+	MixedKeys                 int     // number of these keys, in addition to the others
+	Bursts                    []Burst // times when clients work, in order
 	// NoWarmup is set if clients and faults begin at once, while the cluster forms. Otherwise
 	// they begin after Warmup.
 	NoWarmup bool
@@ -172,6 +174,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	p.drawReduced(core.Stream(seed, "sim/reduced"))
 	p.drawSessions(core.Stream(seed, "sim/sessions"))
 	p.drawTypes(core.Stream(seed, "sim/types"))
+	p.drawLarge(core.Stream(seed, "sim/large"))
 	p.drawCommands(core.Stream(seed, "sim/commands"))
 	if divided {
 		p.drawLink(datacentres)

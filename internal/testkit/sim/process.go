@@ -245,6 +245,8 @@ func (w *world) options(p *process) node.Options {
 		JournalBytes:     journalBytes,
 		SliceBytes:       w.plan.SliceBytes,
 		ChunkKeys:        w.plan.ChunkKeys,
+		LargeVersions:    w.plan.LargeVersions,
+		IndexBytes:       w.plan.IndexBytes,
 		SmallTreeKeys:    smallTreeKeys,
 		PageKeys:         pageKeys,
 		GossipInterval:   w.plan.Gossip,

@@ -85,6 +85,7 @@ type Stats struct {
 	Each      ReadsAndWrites // that had a quorum in each datacentre
 	Sessions  SessionStats
 	Types     TypeStats
+	Large     LargeStats
 	Guarded   GuardedStats
 	LostDisks LostDiskStats
 	Excuses   ExcuseStats
@@ -288,6 +289,7 @@ func (s *Stats) String() string {
 	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
+	line("large keys", "%d messages with a summary, %d answers with an excerpt", s.Large.Summaries, s.Large.Excerpts)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
 	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history, %d answers with the model",
 		s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked, s.Types.Modelled)

@@ -114,7 +114,8 @@ func (d *drawing) inSteps(o *operation) *operation {
 		steps = []types.Step{{Kind: types.StepPut, Value: []byte("unfinished")}, put}
 	}
 	o.op, o.options.Expires = core.OpUpdate, 0
-	wr.overwrite, wr.update = false, &types.Update{Transaction: &types.Transaction{Steps: steps}}
+	o.field = d.drawOnlyField()
+	wr.overwrite, wr.update = false, &types.Update{Transaction: &types.Transaction{Steps: steps, Reads: o.names()}}
 	return o
 }
 

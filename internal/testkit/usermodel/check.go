@@ -22,7 +22,7 @@ type verdicts struct {
 func (h *History) Check(r *Read) (problems []Problem) {
 	v := verdicts{h, r}
 	for _, f := range r.Fields {
-		if f.Number == 0 || f.Number&^v.writtenDigits(f.Name) != 0 {
+		if r.asksFor(f.Name) && (f.Number == 0 || f.Number&^v.writtenDigits(f.Name) != 0) {
 			problems = append(problems, Problem{"no phantom", -1, fmt.Sprintf("no client has written %d to %q", f.Number, f.Name)})
 		}
 	}
@@ -37,9 +37,15 @@ func (h *History) Check(r *Read) (problems []Problem) {
 	return problems
 }
 
+// asksFor reports whether the read says anything about a field. A value has the field "".
+func (r *Read) asksFor(field string) bool {
+	return r.OnlyField == "" || field == "" || field == r.OnlyField
+}
+
 // judge returns the promise that the read breaks for an item of write i, or "".
 func (v verdicts) judge(i int, item Item) (promise, what string) {
 	switch times := v.timesShown(v.Writes[i].Type, item); {
+	case !v.read.asksFor(item.Field):
 	case times > 1:
 		return "counts once", fmt.Sprintf("counts %d times", times)
 	case times == 1 && v.mustBeGone(item):

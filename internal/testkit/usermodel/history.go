@@ -66,6 +66,7 @@ type Read struct {
 	Type         Type
 	Fields       []Field // a value has one for each sibling
 	OneSibling   bool    // the client has asked for only one of them
+	OnlyField    string  // the only member or field that the client has asked for; "": all
 }
 
 // Field is a value or a field of a map with its number, or a member with the number 1.

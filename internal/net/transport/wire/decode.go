@@ -174,7 +174,26 @@ func read(in *dynamov1.Read) (core.Message, error) {
 		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
 	}
 	copy(out.Write[:], in.WriteId)
+	switch {
+	case len(in.Names) > types.MaxNames:
+		return nil, fmt.Errorf("a read has %d names of fields; the limit is %d", len(in.Names), types.MaxNames)
+	case len(in.Names) > 0:
+		out.Names = in.Names
+	case len(in.Since) > 0 && err == nil:
+		out.Since = new(version.Clock)
+		*out.Since, err = clock(in.Since)
+	}
 	return out, err
+}
+
+// setOrSummary decodes the summary if there is one, and otherwise the set.
+func setOrSummary(whole, summarized []byte) (s version.Siblings, summary *version.Summary, err error) {
+	if len(summarized) > 0 {
+		summary, err = version.DecodeSummary(summarized)
+	} else {
+		s, err = set(whole)
+	}
+	return s, summary, err
 }
 
 // set decodes a sibling set that uses all of b. The data of its versions are slices of b.
@@ -214,8 +233,8 @@ func apply(in *dynamov1.Apply) (core.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := set(in.Set)
-	return &core.Apply{Key: key, Set: s, Compare: in.Compare, Whole: in.Whole}, err
+	s, summary, err := setOrSummary(in.Set, in.Summary)
+	return &core.Apply{Key: key, Set: s, Summary: summary, Compare: in.Compare, Whole: in.Whole}, err
 }
 
 func relay(in *dynamov1.Relay) (core.Message, error) {
@@ -223,8 +242,8 @@ func relay(in *dynamov1.Relay) (core.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := set(in.Set)
-	return &core.Relay{Key: key, Set: s, Whole: in.Whole}, err
+	s, summary, err := setOrSummary(in.Set, in.Summary)
+	return &core.Relay{Key: key, Set: s, Summary: summary, Whole: in.Whole}, err
 }
 
 func hint(in *dynamov1.Hint) (core.Message, error) {
@@ -241,8 +260,10 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 }
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
-	s, err := set(in.Set)
-	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate, Kept: in.Kept}
+	s, summary, err := setOrSummary(in.Set, in.Summary)
+	m := &core.ReadReply{
+		Set: s, Summary: summary, Excerpt: in.Excerpt, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate, Kept: in.Kept,
+	}
 	if err != nil || !in.Replaced {
 		return m, err
 	}

@@ -119,12 +119,17 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	switch m := e.Msg.(type) {
 	case *core.Apply:
 		s.apply.Key, s.apply.Set, s.apply.Compare, s.apply.Whole = m.Key.Bytes(), c.set(m.Set), m.Compare, m.Whole
+		s.apply.Summary = c.summary(m.Summary)
 		out.Message = &s.applyOf
 	case *core.Applied:
 		s.applied.Unfilled, s.applied.Rate = m.Unfilled, m.Rate
 		out.Message = &s.appliedOf
 	case *core.Read:
 		s.read.Key, s.read.Hints, s.read.WriteId, s.read.Known = m.Key.Bytes(), m.Hints, writeID(&m.Write), m.Known
+		s.read.Names, s.read.Since = m.Names, nil
+		if m.Since != nil {
+			s.read.Since = c.clock(*m.Since)
+		}
 		out.Message = &s.readOf
 	case *core.ReadReply:
 		c.readReply(&s.reply, m)
@@ -167,7 +172,7 @@ func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
 	case *core.Slice:
 		out.Message = &dynamov1.Envelope_Slice{Slice: &dynamov1.Slice{Items: c.items(m.Items)}}
 	case *core.Relay:
-		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set), Whole: m.Whole}}
+		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set), Whole: m.Whole, Summary: c.summary(m.Summary)}}
 	case *core.Relayed:
 		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
 	case *core.Follow, *core.Followed, *core.Lease, *core.Changed:
@@ -211,10 +216,21 @@ func (c *Encoder) set(s version.Siblings) []byte {
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
+	out.Excerpt, out.Summary = m.Excerpt, c.summary(m.Summary)
 	out.Comparing, out.Same, out.Rate, out.Kept = m.Comparing, m.Same, m.Rate, m.Kept
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}
+}
+
+// summary returns the encoding of s, which may be nil, in the scratch memory.
+func (c *Encoder) summary(s *version.Summary) []byte {
+	if s == nil {
+		return nil
+	}
+	from := len(c.sets)
+	c.sets = s.AppendBinary(c.sets)
+	return c.sets[from:]
 }
 
 // clock returns the encoding of k in the scratch memory.

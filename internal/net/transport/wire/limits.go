@@ -79,18 +79,15 @@ func Size(e *core.Envelope) int {
 func messageSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Apply:
-		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + flagBytes + fixedBytes
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + m.Summary.Size() + flagBytes + fixedBytes
 	case *core.Relay:
-		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + fixedBytes
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + m.Summary.Size() + fixedBytes
 	case *core.Hint:
 		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
 	case *core.Read:
-		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write) + varintBytes
+		return 3*fieldBytes + m.Key.Len() + flagBytes + len(m.Write) + varintBytes + 8*len(m.Names) + optionalClockSize(m.Since)
 	case *core.ReadReply:
-		if m.Replaced != nil {
-			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced) + 2*varintBytes
-		}
-		return fieldBytes + m.Set.Size() + 2*varintBytes
+		return fieldBytes + m.Set.Size() + m.Summary.Size() + 2*flagBytes + 2*varintBytes + optionalClockSize(m.Replaced)
 	case *core.Applied:
 		return flagBytes + varintBytes
 	case *core.Group:
@@ -100,7 +97,7 @@ func messageSize(m core.Message) int {
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:
-		return resultBytes + varintBytes + m.Result.Set.Size() + clockSize(m.Result.Context)
+		return resultSize(&m.Result) + varintBytes
 	case *core.Pull:
 		return varintBytes + fixedBytes + 3*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known)
 	case *core.PullReply:
@@ -137,6 +134,22 @@ func messageSize(m core.Message) int {
 		return 3*ballotBytes + 2*varintBytes + decisionsSize(&m.Answer.Value) + decisionsSize(&m.Answer.Decided)
 	}
 	return treeSize(m) + guardedSize(m) + watchSize(m) + barrierSize(m)
+}
+
+func optionalClockSize(c *version.Clock) int {
+	if c == nil {
+		return 0
+	}
+	return fieldBytes + clockSize(*c)
+}
+
+func resultSize(r *core.Result) int {
+	size := resultBytes + r.Set.Size() + clockSize(r.Context)
+	if r.Found != nil {
+		const longerLengths = 1 + 3 // of a name and a value; Snapshot.Size counts one byte for each
+		size += fieldBytes + varintBytes + r.Found.Size() + longerLengths*len(r.Found.Fields)
+	}
+	return size
 }
 
 func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }

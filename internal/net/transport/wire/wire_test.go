@@ -61,6 +61,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it
 			"Envelope.Msg.Update",             // in place of the value, like the next one; see TestForwardedArguments
 			"Envelope.Msg.Restore",
+			"Envelope.Msg.Summary", "Envelope.Msg.Names", "Envelope.Msg.Since", "Envelope.Msg.Excerpt", // see TestMessagesOfLargeKeys
 			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Options.FirstOwner",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one

@@ -33,6 +33,8 @@ type Ordinary struct {
 	known *types.Snapshot // what the latest request has found; nil: the key must be read
 	// unconfirmed is set if W nodes may not store what the latest read has found. A script then needs a write, even without steps.
 	unconfirmed bool
+	// partial is set if the latest read has asked only for the fields of the jobs that it serves, which are read-only.
+	partial bool
 
 	sent    *types.Transaction // of the latest request; nil: it was a read
 	sentFor int                // the number of jobs at the front that this request serves
@@ -58,6 +60,15 @@ func mayWrite(jobs []*Job) bool {
 	return slices.ContainsFunc(jobs, func(j *Job) bool { return !j.ReadOnly })
 }
 
+// namesOf returns the fields that some jobs read, or nil if they need the whole key.
+func namesOf(jobs []*Job) types.Names {
+	names := types.NoNames()
+	for _, j := range jobs {
+		names = names.With(j.Names)
+	}
+	return names
+}
+
 // Next is as Queue.Next.
 func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 	for len(q.jobs) > 0 {
@@ -65,6 +76,9 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		if q.isLate(now) {
 			q.endLate(core.NotExecuted(core.CodeTimeout))
 			continue
+		}
+		if q.partial && q.fresh == 0 {
+			q.known = nil
 		}
 		if readsFirst && q.known == nil {
 			return q.read(now)
@@ -83,7 +97,7 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		case readsFirst: // also without steps: W nodes may not store what a read or a failed write has found
 			return q.send(now, n, &types.Transaction{Steps: steps, Expected: q.known.Digest(), Waited: now.Mono - q.jobs[0].Arrived})
 		default:
-			return q.send(now, n, &types.Transaction{Steps: steps})
+			return q.send(now, n, &types.Transaction{Steps: steps, Reads: namesOf(q.jobs[:n])})
 		}
 	}
 	return nil, 0
@@ -118,7 +132,7 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 	}
 	for _, j := range q.jobs {
 		joins := q.alone == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
-		if n > 0 && !joins {
+		if n > 0 && (!joins || q.partial && n == q.fresh) {
 			break
 		}
 		if readsFirst {
@@ -151,7 +165,11 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Reques
 	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true, ForWrite: true}}
 	if t != nil {
 		r = &core.Request{Op: core.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
+	} else if !mayWrite(q.jobs[:n]) {
+		r.Names = namesOf(q.jobs[:n])
+		r.Options.ForWrite = r.Names == nil
 	}
+	q.partial = r.Names != nil
 	for _, j := range q.jobs[:n] {
 		r.Context = r.Context.Join(j.Seen)
 	}

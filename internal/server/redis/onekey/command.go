@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -42,6 +43,8 @@ type Command struct {
 	Versioned bool
 	// Branches says that the value decides which commands run, as in a script.
 	Branches bool
+	// Names has the only members or fields on which the reply depends, beside those that the command changes. nil: it may depend on all.
+	Names types.Names
 }
 
 // Keys returns all keys of the command, in a new slice.
@@ -89,11 +92,14 @@ func Transaction(commands []Command, watched Values) Command {
 	for i := range watched {
 		keys = append(keys, watched[i].Key)
 	}
-	readOnly, branches := true, false
+	readOnly, branches, names := true, false, types.NoNames()
 	for _, c := range commands {
 		keys = append(append(keys, c.Key), c.Others...)
 		readOnly = readOnly && c.ReadOnly
 		branches = branches || c.Branches
+		if c.Key != nil {
+			names = names.With(c.Names)
+		}
 	}
 	t := Across(keys, func(vs Values, env Env) Reply {
 		for _, w := range watched {
@@ -108,6 +114,6 @@ func Transaction(commands []Command, watched Values) Command {
 		}
 		return replies
 	})
-	t.ReadOnly, t.Branches = readOnly, branches
+	t.ReadOnly, t.Branches, t.Names = readOnly, branches, names
 	return t
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
@@ -84,6 +85,7 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	}
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: condition(s.Name, args[2:]), Versioned: s.Name == versionCommand,
+		Names: namesOf(s.Name, args[2:]),
 	}, ""
 }
 
@@ -93,6 +95,18 @@ func (s Spec) RefusalInDatabase0() refusal.Reason {
 		return refusal.NeedsGuarded
 	}
 	return refusal.None
+}
+
+// namesOf returns Command.Names. args begin after the key.
+func namesOf(name string, args [][]byte) types.Names {
+	switch name {
+	case "hget", "hmget", "hexists", "hstrlen", "sismember", "smismember":
+		return types.NamesOf(args...)
+	case "hset", "hmset", "hsetnx", "hdel", "hincrby", "sadd", "srem",
+		"expire", "pexpire", "expireat", "pexpireat", "persist", "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
+		return types.NoNames()
+	}
+	return nil
 }
 
 // condition returns Command.If. args begin after the key.

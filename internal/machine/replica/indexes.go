@@ -1,0 +1,182 @@
+package replica
+
+import (
+	"container/list"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+const (
+	// indexedVersionBytes is the memory of an indexed version, without its data.
+	indexedVersionBytes = 200
+	// A history may have a quarter of its record's size, and at least minHistoryBytes, which is enough for 1,200 short writes that
+	// are under way at once. It needs historyOverhead times its size in memory.
+	historyShare, minHistoryBytes, historyOverhead = 4, 128 << 10, 5
+	// admitEach says which share of its requests a coordinator lets evict an index. Building one costs more than a request without
+	// it, so keys that are used rarely must not evict each other all the time.
+	admitEach = 16
+)
+
+// largeKey is a large set or map that is in use (README.md, "Large sets and maps").
+type largeKey struct {
+	dataKey string
+	// history outlasts the index. Otherwise each merge of a whole set would make the summaries fail that are under way.
+	history version.History
+	// sent is the clock of the latest summary that this node has sent to all owners, with the writes up to it.
+	sent     version.Clock
+	*indexed // nil after a change of the whole record
+
+	cost int // what it adds to largeKeys.size
+	use  *list.Element
+}
+
+// indexed is the present record of a largeKey.
+type indexed struct {
+	index *types.Index
+	head  record // without its set; its hash is zero until the first change
+	// stored is the encoded record, with spare capacity for changes. It is nil until the first change.
+	stored []byte
+	whole  *core.LazySet
+}
+
+// largeKeys has the large keys that were used last.
+type largeKeys struct {
+	limit, size int                  // in bytes; the latest key stays even if it is larger
+	byKey       map[string]*largeKey // never iterated
+	byUse       list.List            // the latest first
+	refused     int                  // see admitEach
+}
+
+// admits reports whether a coordinator should index a set.
+func (l *largeKeys) admits(set version.Siblings) bool {
+	if l.size == 0 || l.size+indexCost(len(set.Versions), set.Size()) <= l.limit {
+		return true
+	}
+	l.refused++
+	return l.refused%admitEach == 0
+}
+
+// indexCost returns the memory of an index. The data is in the record that was read, and in the one to which changes are appended.
+func indexCost(versions, recordBytes int) int { return versions*indexedVersionBytes + 2*recordBytes }
+
+func (l *largeKeys) add(dataKey []byte) *largeKey {
+	k := &largeKey{dataKey: string(dataKey)}
+	l.byKey[k.dataKey], k.use = k, l.byUse.PushFront(k)
+	return k
+}
+
+// used notes a use of a key, and evicts others if it has grown.
+func (l *largeKeys) used(k *largeKey) {
+	l.size -= k.cost
+	history := minHistoryBytes
+	k.cost = entryOverhead
+	if k.indexed != nil {
+		history = max(history, k.whole.Size/historyShare)
+		k.cost += indexCost(k.index.Set().Len(), k.whole.Size)
+	}
+	k.history.Shrink(history)
+	k.cost += historyOverhead * k.history.Bytes()
+	l.size += k.cost
+	l.byUse.MoveToFront(k.use)
+	for l.size > l.limit && l.byUse.Len() > 1 {
+		l.evict(l.byUse.Back().Value.(*largeKey))
+	}
+}
+
+func (l *largeKeys) evict(k *largeKey) {
+	l.size -= k.cost
+	l.byUse.Remove(k.use)
+	delete(l.byKey, k.dataKey)
+}
+
+// find returns the indexed record of a key, or nil.
+func (l *largeKeys) find(dataKey []byte) *indexed {
+	if k := l.byKey[string(dataKey)]; k != nil {
+		return k.indexed
+	}
+	return nil
+}
+
+// keys returns the data keys.
+func (l *largeKeys) keys() (keys [][]byte) {
+	for use := l.byUse.Front(); use != nil; use = use.Next() {
+		keys = append(keys, []byte(use.Value.(*largeKey).dataKey))
+	}
+	return keys
+}
+
+// dropIndex must be called when the record of a key is replaced or removed.
+func (l *largeKeys) dropIndex(dataKey []byte) {
+	if k := l.byKey[string(dataKey)]; k != nil {
+		k.indexed = nil
+		l.used(k)
+	}
+}
+
+// Open is Read for a request that needs only some fields. For a large set or map it returns the index instead of the set. That is
+// valid until the next call. Unless always is set, it may spare the work of building one.
+func (r *Replica) Open(key core.Key, always bool, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
+	k, set, batch := r.open(key, always, out)
+	if k == nil {
+		return nil, set, batch
+	}
+	return k.index, version.Siblings{}, batch
+}
+
+func (r *Replica) open(key core.Key, always bool, out *core.Out) (_ *largeKey, set version.Siblings, batch uint64) {
+	large := r.store.large
+	k := large.byKey[string(key.Data())]
+	if k != nil && k.indexed != nil {
+		large.used(k)
+		return k, set, r.store.cache.batchOf(key.Data())
+	}
+	rec, batch := r.readRecord(key, out)
+	if r.largeVersions == 0 || len(rec.set.Versions) < r.largeVersions {
+		return nil, rec.set, batch
+	}
+	var x *indexed
+	if always || k != nil || large.admits(rec.set) {
+		x = newIndexed(rec)
+	}
+	if x == nil {
+		return nil, rec.set, batch
+	}
+	if k == nil {
+		k = large.add(key.Data())
+	}
+	k.indexed = x
+	large.used(k)
+	return k, set, batch
+}
+
+// fitPacked takes the memory of the indexes from the packed cache.
+func (r *Replica) fitPacked() {
+	packed := &r.store.cache.packed
+	packed.limit = max(0, r.config.PackedBytes-r.store.large.size)
+	packed.evict()
+}
+
+// newIndexed returns nil if the set cannot have an index.
+func newIndexed(rec record) *indexed {
+	index := types.NewIndex(rec.set)
+	if index == nil {
+		return nil
+	}
+	return &indexed{index: index, head: record{epoch: rec.epoch, arrival: rec.arrival}, whole: decodedSet(rec.set)}
+}
+
+// record returns the whole record.
+func (x *indexed) record() record {
+	rec := x.head
+	rec.set = x.whole.Get()
+	return rec
+}
+
+// excerpt returns the record with an excerpt for some fields as its set.
+func (x *indexed) excerpt(names types.Names) record {
+	rec := x.head
+	rec.set, rec.isExcerpt, rec.hasUnused = x.index.Excerpt(names), true, x.index.Set().Unused() > 0
+	return rec
+}
