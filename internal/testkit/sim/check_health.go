@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -26,6 +27,9 @@ func (c healthChecker) checkHealth(p *process, v *core.View) {
 	}
 	for i := range v.Peers {
 		q := c.nodes[peerIndex(v.Peers[i].ID)]
+		if p.lostDisk.hasSetAside && slices.Contains(v.Untrusted, q.id) {
+			continue // the view calls a peer dead until its disk is verified, whatever the failure detector says
+		}
 		if v.Peers[i].Status == core.Dead && q.up && c.now-q.born > c.recoveryTime() && c.linkWorks(p, q, c.now-c.recoveryTime()) {
 			c.fail("failure detection", "for %v, %v is dead, although it runs without a fault", p.id, q.id)
 		}
