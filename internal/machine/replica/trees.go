@@ -57,7 +57,8 @@ func (pt *partitionTree) isWorthSaving() bool {
 // SetView installs a view. It creates a hash tree for each partition of this shard that the node owns in a
 // live layout, and removes the other trees. BuildTrees builds them.
 func (r *Replica) SetView(v *core.View) {
-	r.due.since, r.journal.allowed = v.Indexed, v.Agreed >= core.FormatCells
+	r.due.since = v.Indexed
+	r.journal.allowed = v.Agreed >= core.FormatCells
 	r.largeVersions = 0
 	if v.Agreed >= core.FormatSummaries {
 		r.largeVersions = r.config.LargeVersions
@@ -67,13 +68,15 @@ func (r *Replica) SetView(v *core.View) {
 		return
 	}
 	t := &r.trees
-	if b := uint8(bits.Len(uint(l.Partitions())) - 1); !t.partitionsKnown || b != t.partitionBits {
-		// The number of partitions only changes when a node without keys joins another
-		// cluster.
-		t.partitionsKnown, t.partitionBits, t.buildQueue, t.nextLoad, r.journal.refreshed = true, b, nil, 0, 0
+	partitionBits := uint8(bits.Len(uint(l.Partitions())) - 1)
+	if !t.partitionsKnown || partitionBits != t.partitionBits {
+		// The number of partitions only changes when a node without keys joins another cluster.
+		t.partitionsKnown, t.partitionBits = true, partitionBits
+		t.buildQueue = nil
+		t.nextLoad, r.journal.refreshed = 0, 0 // both are indexes in t.partitions
 		t.partitions = make([]partitionTree, (l.Partitions()-t.shard+t.shards-1)/t.shards)
 	}
-	count := 1 // of the trees; one more is being built
+	count := 1 // the trees in memory: one that is being built, and one for each owned partition
 	for i := range t.partitions {
 		p, pt := t.at(i)
 		switch owned := v.Layouts.Owns(r.config.Self, p); {
