@@ -244,7 +244,7 @@ func TestMalformedVersions(t *testing.T) {
 		"a dropped tombstone":         {Versions{Value: &Version{IsDropped: true, IsTombstone: true, Dot: dot}}, "was dropped, but"},
 		"an end without a life":       {Versions{Value: &Version{IsTombstone: true, Kind: "end", Dot: dot}}, "does not fit its kind"},
 		"a life that is no number":    {Versions{Value: &Version{Kind: "part", Life: "x", Dot: dot}}, "it must be a hexadecimal number"},
-		"a tombstone that ends":       {Versions{Value: &Version{IsTombstone: true, Expires: Time{time.Unix(1, 0)}}}, "has a time at which it ends"},
+		"a tombstone that expires":    {Versions{Value: &Version{IsTombstone: true, Expires: Time{time.Unix(1, 0)}}}, "has a time at which it expires"},
 		"an end at the start of 1970": {Versions{Value: &Version{Expires: Time{time.Unix(0, 0)}}}, "stands for never; leave it out"},
 		"an end far away":             {Versions{Value: &Version{Expires: Time{time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}}}, "expires is 9999"},
 		"a year":                      {Versions{Value: &Version{Timestamp: Time{time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}}}, "between 1678 and 2262"},
