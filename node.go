@@ -259,7 +259,6 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.MoveFrom = c.MoveFrom
 	n.Shards = cmp.Or(c.Shards, min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1))
 	n.Coordinator = c.coordinatorConfig()
-	n.Coordinator.MinGroup = 2 // a single request costs less without a group
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))

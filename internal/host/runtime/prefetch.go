@@ -192,20 +192,6 @@ func (l *loop) prefetchForClient(q *core.Request) bool {
 	})
 }
 
-// prefetchOrDeliver gives a message to the shard, unless its record is prefetched. It splits a group that needs the disk.
-func (l *loop) prefetchOrDeliver(now core.Now, e *core.Envelope, out *core.Out) {
-	g, isGroup := e.Msg.(*core.Group)
-	if isGroup && !slices.ContainsFunc(g.Members, func(m core.GroupMember) bool { return l.shard.MustLoad(m.Key) }) {
-		l.shard.Deliver(now, e, out)
-		return
-	}
-	for one := range e.Split {
-		if !l.prefetchForPeer(one) {
-			l.shard.Deliver(now, one, out)
-		}
-	}
-}
-
 // prefetchForPeer is prefetchForClient for a message.
 func (l *loop) prefetchForPeer(e *core.Envelope) bool {
 	key := core.KeyOf(e.Msg)

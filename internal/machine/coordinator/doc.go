@@ -49,7 +49,6 @@
 //	findings.go               what reads have found
 //	bulk.go                   the background slots of lists and restores
 //	difference.go             what other owners get of a change
-//	group.go, grouping.go     requests of a drain that share their messages
 //
 // execute.go has the receiving end of forwarded writes, overwrite.go says how an overwrite learns what it has missed, and
 // unfinished.go how a get waits for that. combine.go makes one request of the increments that arrive together. The files in testdata
@@ -141,8 +140,6 @@
 //     owners anyway. To cancel reads, the hot path would need a map from clients to requests.
 //   - Increments are combined before they begin. If they only shared their read and their messages, each would still mint a version, and
 //     the other owners would have to learn its write ID. They wait for no earlier request, so a single client is not delayed.
-//   - Each member of a group keeps its own request, and counts the votes again. A group with its own rules would save more, but every
-//     rule for reads and writes would exist twice.
 //   - Probes are extra reads, for which no client waits. If one client request in a hundred went to
 //     a slow owner, the p99.9 would be as bad as without a choice. Round trips of gossip do not
 //     include disks and shards.

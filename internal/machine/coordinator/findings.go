@@ -31,19 +31,15 @@ type findings struct {
 	partial  partial
 }
 
-// restartWithOwn ends all calls, and reads this node's own replica if it is an owner.
-func (r *request) restartWithOwn(now core.Now, out *core.Out) {
+// listOwners makes the owners the peers of the request, and reads this node's own replica if it is one.
+func (r *request) listOwners(now core.Now, out *core.Out) {
 	r.own.State = quorum.Idle
 	r.calls.release(out)
+	r.calls.addOwners(r.partition, r.layouts()...)
+	r.c.rank(r.calls.peers)
 	if r.ownsRead() {
 		r.readOwn(now, false, out)
 	}
-}
-
-// listOwners makes the other owners the peers of the request, the best one first.
-func (r *request) listOwners() {
-	r.calls.addOwners(r.partition, r.layouts()...)
-	r.c.rank(r.calls.peers)
 }
 
 // readOwn gets the answer of this node: its replica, or its hint.

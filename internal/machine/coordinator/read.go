@@ -33,8 +33,6 @@ type reading struct {
 	giveUpAt        time.Duration
 	unfinished      unfinished
 	otherDatacentre otherDatacentre
-	// digest is that of this node's set, if the read has joined a group.
-	digest uint64
 }
 
 func newReading(r *request, giveUpAt time.Duration) *reading {
@@ -50,45 +48,21 @@ func newOptionalReading(now core.Now, r *request) *reading {
 
 func (t *reading) stop() { t.r.c.spares.reading.keep(t) }
 
-// begin reads this node's replica if it is an owner, and asks the others.
+// begin asks the R fastest owners, this node among them if it is one, or all of them.
 func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	r := t.r
 	r.calls.policy = policy{retries: true}
 	r.countVotesAs(quorum.Read)
 	r.found.layouts = r.layouts()
 	r.found.partial.indexed, r.found.partial.stored = false, version.Clock{}
-	r.restartWithOwn(now, out)
-	if t.join() {
-		return then(wait)
-	}
-	t.askOwners(now, out)
-	return then(settle)
-}
-
-// join adds the read to a group if it only needs other owners to confirm this node's durable set.
-func (t *reading) join() bool {
-	r := t.r
-	hasOwnVote := r.own.State == quorum.Done && !r.own.Unfilled
-	asksMore := r.c.config.ReadAll || t.giveUpAt != core.Never || r.repeat() != core.NoRepeat || r.found.partial.indexed
-	if !hasOwnVote || asksMore || !r.mayJoin(r.found.own.Size()) || r.rule.Need(r.c.view.ReadLayout()) == 1 {
-		return false
-	}
-	t.digest = core.DigestOf(r.found.own)
-	return t.digest != 0 && r.join(false, r.found.own.Size())
-}
-
-func (t *reading) question() core.GroupMember { return core.GroupMember{Digest: t.digest} }
-
-// askOwners asks the fastest owners until R are asked, this node among them if it is one, or all of them.
-func (t *reading) askOwners(now core.Now, out *core.Out) {
-	r := t.r
-	r.listOwners()
+	r.listOwners(now, out)
 	if r.c.config.ReadAll || r.each || t.giveUpAt != core.Never {
 		t.askAll(now, out)
 	}
 	r.askMissing(now, t, out)
-	t.hedgeAt = r.nextHedge(now)
+	t.planHedge(now)
 	r.c.probeBeside(now, r, out)
+	return then(settle)
 }
 
 func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
@@ -202,10 +176,12 @@ func (t *reading) relayout(core.Now, *core.Out) outcome {
 	return then(wait)
 }
 
-// nextHedge returns the Mono at which one more owner is asked, or core.Never.
-func (r *request) nextHedge(now core.Now) time.Duration {
+// planHedge sets when one more owner is asked.
+func (t *reading) planHedge(now core.Now) {
+	r := t.r
+	t.hedgeAt = core.Never
 	if r.calls.inState(quorum.Idle) == nil || !r.c.config.ReadHedge {
-		return core.Never
+		return
 	}
 	delay := minHedge
 	for i := range r.calls.peers {
@@ -214,7 +190,7 @@ func (r *request) nextHedge(now core.Now) time.Duration {
 			delay = max(delay, cmp.Or(known.P95, unknownP95))
 		}
 	}
-	return now.Mono + min(delay, r.c.config.PeerTimeout)
+	t.hedgeAt = now.Mono + min(delay, r.c.config.PeerTimeout)
 }
 
 func (t *reading) due() time.Duration {
@@ -236,7 +212,7 @@ func (t *reading) tick(now core.Now, out *core.Out) outcome {
 	if p := r.calls.inState(quorum.Idle); p != nil && !r.skips(p.Node) {
 		r.c.counters.Hedges++
 		r.ask(now, p, out)
-		t.hedgeAt = r.nextHedge(now)
+		t.planHedge(now)
 	}
 	return then(settle)
 }

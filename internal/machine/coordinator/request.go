@@ -53,8 +53,6 @@ type request struct {
 	own       ownPart
 	calls     calls
 	fallbacks fallbacks
-	// group has the calls and the timer of the task. It is nil if the request has its own.
-	group *group
 
 	// These fields have what the tasks so far have learnt. A restart keeps them.
 	found    findings

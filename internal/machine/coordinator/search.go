@@ -161,8 +161,7 @@ func lastQuestion() int {
 func (s *searching) end(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	s.r.renew()
-	s.r.restartWithOwn(now, out)
-	s.r.listOwners()
+	s.r.listOwners(now, out)
 	s.ended = true
 	return then(settle)
 }

@@ -196,5 +196,4 @@ type spares struct {
 	repairing  spare[repairing]
 	writing    spare[writing]
 	forwarding spare[forwarding]
-	group      spare[group]
 }

@@ -130,7 +130,6 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r := w.r
 	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
 	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
-	isFirst := !r.minted
 	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
 	w.replication, w.context, w.number, w.stamp = r.replicationOf(now, &res), res.Context, res.Number, r.c.view.Stamp()
 	if r.Options.Previous {
@@ -142,20 +141,9 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	r.calls.release(out)
 	r.awaitOwn(res.Batch)
 	r.trace.awaitOwn(now, "write", r.own.State, out)
-	next := wait
-	if size := w.question().Set.Size(); !isFirst || w.summary != nil || !r.mayJoin(size) || !r.join(true, size) {
-		w.askOwners(now, out)
-		next = settle
-	}
+	w.askOwners(now, out)
 	r.c.relay(now, r, &w.replication, out)
-	return then(next)
-}
-
-func (w *writing) question() core.GroupMember {
-	if w.digest != 0 {
-		return core.GroupMember{Set: w.difference, Digest: w.digest, Compare: w.compared.open}
-	}
-	return core.GroupMember{Set: w.set, Compare: w.compared.open}
+	return then(settle)
 }
 
 // relayout also sends the set to the new owners. The votes so far stay valid.

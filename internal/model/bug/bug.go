@@ -419,12 +419,6 @@ const (
 	CursorAhead Bug = "cursor-ahead"
 	// DigestUnchecked: an owner answers that it has the same set as the coordinator of a read, whatever it has.
 	DigestUnchecked Bug = "digest-unchecked"
-	// GroupAckedEarly: an owner acknowledges a group of writes before they are durable.
-	GroupAckedEarly Bug = "group-acked-early"
-	// GroupHidesAnswers: an owner gives the usual answer to each read of a group, whatever it has.
-	GroupHidesAnswers Bug = "group-hides-answers"
-	// GroupVotesForAll: the reply to a group also counts for the members that it does not name.
-	GroupVotesForAll Bug = "group-votes-for-all"
 	// IngestOverLocal: an ingest replaces the records that the node has.
 	IngestOverLocal Bug = "ingest-over-local"
 	// CursorBeforeIngest: a pull goes on before its ingest is durable.

@@ -53,7 +53,7 @@ const (
 	// FormatDifferences adds Apply and Relay with only the difference that a write has made.
 	FormatDifferences Format = 16
 
-	// FormatTransactions adds transactions across guarded keys, sorted sets, published messages, and groups of requests. It also
+	// FormatTransactions adds transactions across guarded keys, sorted sets and published messages. It also
 	// lets pebble begin the log of package writeback.
 	FormatTransactions Format = 17
 

@@ -21,6 +21,4 @@ func (p *Plan) drawAdmission(rng *rand.Rand) {
 		BytesPerSecond: pick[int64](rng, 0, 1<<20, 256<<10),
 	}
 	p.Calls.MaxRunning = pick(rng, 0, 0, 0, 1)
-	p.Calls.MinGroup = pick(rng, 1, 2) // with 1, single requests travel as groups too, so groups meet every fault
-	p.Lockstep = rng.IntN(4) == 0
 }

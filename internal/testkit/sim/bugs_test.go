@@ -38,9 +38,6 @@ func TestSeededBugs(t *testing.T) {
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
 		{bug.DigestUnchecked, 40, []string{"strict quorum", "blocking reads"}, []uint64{0, 1}},
-		{bug.GroupAckedEarly, 120, []string{"lost write"}, []uint64{32}},
-		{bug.GroupHidesAnswers, 40, []string{"strict quorum"}, nil},
-		{bug.GroupVotesForAll, 40, []string{"strict quorum"}, nil},
 		{bug.IngestOverLocal, 20, []string{"ingest"}, []uint64{2}},
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, []uint64{1}},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{1}},
@@ -246,9 +243,6 @@ func (s seeded) mustBeFound(t *testing.T, change func(*sim.Plan) *sim.Plan) {
 	for _, seed := range s.seeds() {
 		plan := change(sim.NewPlan(seed, time.Hour))
 		plan.Rows, plan.StopAt = plan.Rows || sim.RowsInScenarios, missing
-		if !strings.HasPrefix(string(s.bug), "group-") { // so that a change of groups leaves the seeds of the other bugs valid
-			plan.Calls.MinGroup, plan.Lockstep = 0, false
-		}
 		if !strings.HasPrefix(string(s.bug), "large-") { // the same for indexes
 			plan.LargeVersions = 0
 		}

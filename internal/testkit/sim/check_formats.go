@@ -99,8 +99,6 @@ func formatOf(m core.Message) core.Format {
 		if m.Collections {
 			return core.FormatRounds
 		}
-	case *core.Group:
-		return core.FormatTransactions
 	case *core.Slice:
 		return core.FormatSlices
 	case *core.Follow:

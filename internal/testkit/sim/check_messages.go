@@ -36,14 +36,6 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 		if formatOf(m) == core.FormatDifferences {
 			c.report.Stats.Types.Differences++
 		}
-	case *core.Group:
-		c.report.Stats.Groups++
-		if len(m.Members) > 1 {
-			c.report.Stats.SharedGroups++
-		}
-		for one := range e.Split {
-			c.noteMessage(one)
-		}
 	case *core.Forward:
 		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
 		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.Limit != 0 {

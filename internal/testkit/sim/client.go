@@ -142,17 +142,8 @@ func (w *workload) wakeClient(c *client, after time.Duration) {
 		return
 	}
 	c.scheduled = true
-	at := w.now + after
-	if w.plan.Lockstep {
-		at = at.Truncate(lockstep) + lockstep
-	}
-	w.queue.push(at, func() { w.runClient(c) })
+	w.queue.push(w.now+after, func() { w.runClient(c) })
 }
-
-// lockstep is the time between the moments of Plan.Lockstep.
-const lockstep = 250 * time.Millisecond
-
-func (w *workload) inLockstep() bool { return w.plan.Lockstep && w.now%lockstep == 0 }
 
 // runClient begins the client's next operation, unless its burst is over.
 func (w *workload) runClient(c *client) {
@@ -388,9 +379,6 @@ func (w *workload) startAttempt(o *operation) *attempt {
 		p = w.chooseNode(o.client)
 	}
 	arrives := w.now + drawTime(o.client.rng, 2*w.plan.Latency)
-	if w.inLockstep() {
-		arrives = w.now + w.plan.Latency
-	}
 	a := w.newAttempt(o, p, arrives)
 	w.showRequest(a, arrives-w.now, false)
 	w.arriveAt(p, arrives, func() { w.submit(a) })
@@ -428,9 +416,6 @@ func (w *workload) chooseNode(c *client) *process {
 	}
 	if len(known) == 0 {
 		return w.anyMember()
-	}
-	if w.inLockstep() {
-		return known[int(w.now/lockstep)%len(known)]
 	}
 	return known[rng.IntN(len(known))]
 }

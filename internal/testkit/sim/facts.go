@@ -64,7 +64,7 @@ func newFacts(plan *Plan, trace io.Writer) *facts {
 		queues: queues{emptySince: map[*process]time.Duration{}, beginBy: map[*write]time.Duration{}},
 	}
 	w.history = newHistory(w, plan.countKeys())
-	w.trouble = &trouble{facts: w, groups: make(map[sentGroup]*core.Envelope)}
+	w.trouble = &trouble{facts: w}
 	w.checkers = newCheckers(w)
 	return w
 }

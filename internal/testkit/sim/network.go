@@ -99,12 +99,6 @@ func payload(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Apply:
 		return m.Set.Size()
-	case *core.Group:
-		size := 0
-		for i := range m.Members {
-			size += m.Members[i].Set.Size()
-		}
-		return size
 	case *core.Hint:
 		return m.Set.Size()
 	case *core.Relay:

@@ -95,7 +95,6 @@ type ClusterPlan struct {
 	AntiEntropy     time.Duration
 	Breaker         breaker.Config     // zero: no breaker ever opens
 	Calls           coordinator.Config // only how coordinators choose, repeat and hedge their calls
-	Lockstep        bool               // clients send their requests at the same moments to the same node, so that they form groups
 	RepairBytes     uint64             // memory limit for read repairs of a node; 0: reads repair nothing
 	BlockingShare   float64            // share of gets with blocking repair
 	Seeds           []joinStyle        // how each node joins, by index

@@ -67,9 +67,7 @@ type Stats struct {
 	Spans       uint64 // of traced requests
 	SlotWaits   uint64 // times that background work waited for a slot
 	Queues      uint64 // times that requests of clients began to wait at a node
-
-	Groups, SharedGroups uint64 // messages of groups: all, and those with several members
-	Throttled            uint64 // views with fewer slots than the maximum
+	Throttled   uint64 // views with fewer slots than the maximum
 
 	Rows         RowStats
 	Availability AvailabilityStats
@@ -297,7 +295,6 @@ func (s *Stats) String() string {
 		s.Types.Skipped, s.Types.Confirmed, s.Types.Differences, s.Types.Differed)
 	line("admission", "%d times that background work waited for a slot, %d views with fewer slots than the maximum", s.SlotWaits, s.Throttled)
 	line("queues", "%d times that requests of clients began to wait at a node", s.Queues)
-	line("groups", "%d messages of groups, %d of them with several members", s.Groups, s.SharedGroups)
 	faults := make(map[string]uint64)
 	for k, n := range s.Faults {
 		faults[FaultKind(k).String()] = n

@@ -308,8 +308,8 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"writes stored by another datacentre": s.Datacentres.Relayed, "clients that moved to another datacentre": s.Datacentres.Moves,
 		"writes checked against the replication lag": s.Datacentres.Lags,
 		"answers that the model has judged":          s.Types.Modelled, "agreements on a format": s.Upgrades.Agreed,
-		"requests that wait": s.Queues, "groups with several members": s.SharedGroups,
-		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled, "disks that operators replaced": s.LostDisks.Swapped,
+		"requests that wait": s.Queues,
+		"waits for slots":    s.SlotWaits, "views with fewer slots": s.Throttled, "disks that operators replaced": s.LostDisks.Swapped,
 	}
 	if !*dividedFlag { // two datacentres always have anti-entropy
 		must["keys made equal by hints alone"] = s.Hints.EqualByHints

@@ -163,12 +163,6 @@ func shortened(field any) any {
 		return fmt.Sprint(v.Code, v.Outcome, v.Context)
 	case core.GossipState:
 		return gossipText(&v)
-	case []core.GroupMember:
-		var members []string
-		for i := range v {
-			members = append(members, fmt.Sprint("req ", v[i].Req, " ", v[i].Key, " ", v[i].Set.Clock))
-		}
-		return members
 	case core.Page:
 		return fmt.Sprintf("(%d), done %v", len(v.Items), v.Done)
 	case []byte, []core.Item, []core.TreeHash, []core.KeyHash, []core.AcceptedState:

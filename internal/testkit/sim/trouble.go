@@ -21,7 +21,6 @@ type trouble struct {
 	node        [maxNodes]time.Duration
 	link        [maxNodes][maxNodes]time.Duration // by sender and receiver
 	delays      []delay                           // of recent messages, oldest first
-	groups      map[sentGroup]*core.Envelope      // never iterated
 	wrongClock  time.Duration                     // of any node
 	clockJumped time.Duration                     // the same, by any amount
 	stops       [maxNodes]orderlyStop
@@ -47,29 +46,9 @@ func (t *trouble) observe(e event) {
 	case messageDelayed:
 		if m := e.envelope.Req.Machine(); m == core.MachineCoordinator || m == core.MachineGuarded {
 			t.delays = slices.DeleteFunc(t.delays, func(d delay) bool { return d.until+2*longestRequest < t.now })
-			for one := range t.questionOf(e.envelope).Split {
-				t.delays = append(t.delays, delay{1<<e.from | 1<<e.to, m, one.Partition, t.now + e.by})
-			}
-		}
-	case sent:
-		if _, isGroup := e.envelope.Msg.(*core.Group); isGroup {
-			t.groups[sentGroup{e.envelope.Start, e.envelope.Req}] = new(*e.envelope)
+			t.delays = append(t.delays, delay{1<<e.from | 1<<e.to, m, e.envelope.Partition, t.now + e.by})
 		}
 	}
-}
-
-// sentGroup names a group by the start of its sender, and its request.
-type sentGroup struct {
-	start uint64
-	req   core.ReqID
-}
-
-// questionOf returns the group that a GroupReply answers, and otherwise e. The members of a group can have different partitions.
-func (t *trouble) questionOf(e *core.Envelope) *core.Envelope {
-	if _, isReply := e.Msg.(*core.GroupReply); isReply {
-		return t.groups[sentGroup{e.Start, e.Req}]
-	}
-	return e
 }
 
 func (t *trouble) noteAll() {

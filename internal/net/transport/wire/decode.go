@@ -84,10 +84,6 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 		return asRequest(read(in.Read))
 	case *dynamov1.Envelope_ReadReply:
 		return asReply(readReply(in.ReadReply))
-	case *dynamov1.Envelope_Group:
-		return asRequest(group(in.Group))
-	case *dynamov1.Envelope_GroupReply:
-		return asReply(groupReply(in.GroupReply))
 	case *dynamov1.Envelope_Refused:
 		return asReply(refused(in.Refused))
 	case *dynamov1.Envelope_Forward:

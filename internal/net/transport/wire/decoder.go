@@ -14,19 +14,16 @@ import (
 
 // The field numbers of a batch in peer.proto, and those of an envelope for puts and gets.
 const (
-	batchFrom          = 1
-	batchTo            = 2
-	batchCluster       = 3
-	batchEnvelopes     = 4
-	batchPart          = 6
-	batchInstance      = 8
-	envelopeApply      = 7
-	envelopeApplied    = 8
-	envelopeRead       = 9
-	envelopeReadReply  = 10
-	envelopeGroup      = 65
-	envelopeGroupReply = 66
-	groupSets          = 3
+	batchFrom         = 1
+	batchTo           = 2
+	batchCluster      = 3
+	batchEnvelopes    = 4
+	batchPart         = 6
+	batchInstance     = 8
+	envelopeApply     = 7
+	envelopeApplied   = 8
+	envelopeRead      = 9
+	envelopeReadReply = 10
 )
 
 // The field numbers of a part.
@@ -192,10 +189,6 @@ func (d *Decoder) envelope(now time.Duration, p encoded) (*core.Envelope, error)
 		s.envelope.Message = &s.readOf
 	case envelopeReadReply:
 		s.envelope.Message = &s.replyOf
-	case envelopeGroup:
-		s.envelope.Message = &s.groupOf
-	case envelopeGroupReply:
-		s.envelope.Message = &s.usualOf
 	}
 	if err := s.envelope.UnmarshalVT(p.bytes); err != nil {
 		return nil, err

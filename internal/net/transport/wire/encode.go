@@ -35,10 +35,6 @@ type slot struct {
 	readOf    dynamov1.Envelope_Read
 	reply     dynamov1.ReadReply
 	replyOf   dynamov1.Envelope_ReadReply
-	group     dynamov1.Group
-	groupOf   dynamov1.Envelope_Group
-	usual     dynamov1.GroupReply
-	usualOf   dynamov1.Envelope_GroupReply
 }
 
 func newSlot() *slot {
@@ -47,8 +43,6 @@ func newSlot() *slot {
 	s.appliedOf.Applied = &s.applied
 	s.readOf.Read = &s.read
 	s.replyOf.ReadReply = &s.reply
-	s.groupOf.Group = &s.group
-	s.usualOf.GroupReply = &s.usual
 	return s
 }
 
@@ -58,13 +52,6 @@ func (s *slot) reset() {
 	s.applied.Reset()
 	s.read.Reset()
 	s.reply.Reset()
-	s.resetGroup()
-}
-
-// resetGroup keeps the memory for the list of sets.
-func (s *slot) resetGroup() {
-	clear(s.group.Sets)
-	s.group, s.usual = dynamov1.Group{Sets: s.group.Sets[:0]}, dynamov1.GroupReply{}
 }
 
 // Encode encodes a batch into memory from alloc and returns this memory. It calls alloc
@@ -97,7 +84,6 @@ func (c *Encoder) release(n int) {
 		s.envelope.Message = nil
 		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId = nil, nil, nil, nil
 		s.reply.Set, s.reply.ReplacedDots = nil, nil
-		s.resetGroup()
 	}
 	clear(c.batch.Envelopes)
 	c.batch.Envelopes = c.batch.Envelopes[:0]
@@ -134,12 +120,6 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.ReadReply:
 		c.readReply(&s.reply, m)
 		out.Message = &s.replyOf
-	case *core.Group:
-		c.group(&s.group, m)
-		out.Message = &s.groupOf
-	case *core.GroupReply:
-		s.usual.Answers = c.usualAnswers(m.Answers)
-		out.Message = &s.usualOf
 	default:
 		c.rareMessage(out, m)
 	}

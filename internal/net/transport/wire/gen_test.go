@@ -491,11 +491,11 @@ func genTrace(t *rapid.T) *core.Trace {
 func isReply(t rapid.TB, m core.Message) bool {
 	t.Helper()
 	switch m.(type) {
-	case *core.Apply, *core.Group, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
+	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
 		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier, *core.Published:
 		return false
-	case *core.Applied, *core.GroupReply, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
+	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
 		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply:
 		return true
@@ -564,8 +564,6 @@ func samples(tb testing.TB) []core.Message {
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
-		&core.Group{Writes: true, Members: []core.GroupMember{{Req: 1, Partition: 2, Key: core.NewKey("key"), Digest: 3, Set: set, Compare: true}}},
-		&core.GroupReply{Answers: []core.UsualAnswer{{Req: 1, Same: 2}}},
 		&core.Slice{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}},
 		&core.Relay{Key: core.NewKey("key"), Set: set, Whole: 7},
 		&core.Relayed{},

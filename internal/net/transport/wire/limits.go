@@ -90,10 +90,6 @@ func messageSize(m core.Message) int {
 		return fieldBytes + m.Set.Size() + m.Summary.Size() + 2*flagBytes + 2*varintBytes + optionalClockSize(m.Replaced)
 	case *core.Applied:
 		return flagBytes + varintBytes
-	case *core.Group:
-		return groupSize(m)
-	case *core.GroupReply:
-		return fieldBytes + len(m.Answers)*usualAnswerBytes
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:

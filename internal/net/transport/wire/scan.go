@@ -57,14 +57,12 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 		return 0, fmt.Errorf("the message has more than %d envelopes", MaxBatchEnvelopes)
 	}
 	return message, fields(b, func(num protowire.Number, v []byte) error {
-		if num <= envelopeReadReply || num == envelopeGroup || num == envelopeGroupReply {
+		if num <= envelopeReadReply {
 			message = num
 		}
 		switch int32(num) {
 		case envelopePullReply:
 			return s.count(v, pullReplyItems, pullReplyItems)
-		case envelopeGroup:
-			return s.count(v, groupSets, groupSets)
 		case envelopeSlice:
 			return s.count(v, sliceItems, sliceItems)
 		case envelopeFollow:
