@@ -20,7 +20,7 @@ const (
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
 	// refillRate is about the bytes a second with which an empty disk is refilled (docs/performance.md).
-	refillRate = 50e6
+	refillRate = 40e6
 	// usableShare is the share of a disk that can be used before a node warns, by default.
 	usableShare = 0.85
 	// reserve is the factor for memory and CPU. The garbage collector needs it, and so do peaks and the requests of
