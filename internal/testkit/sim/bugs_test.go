@@ -122,6 +122,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.StandbySkipsChange, bug.StandbyTrustsSource, bug.StandbyNotReady, bug.StandbyGoesBack, bug.ListFromOneOwner, bug.PrefixLogOverflows,
 		bug.NoInterimCursor, bug.OlderStatesAtOnce, bug.ResumeTrustsCursor, bug.UnknownStandby, bug.ChangeMeansNewer, bug.DeletesLookAlike,
 		bug.KeepOtherSources, bug.CompareWithoutEnds, bug.LargeRowAsKey,
+		bug.SummaryUnchecked, bug.ExcerptWithoutExpiry, bug.ExcerptsUnchecked,
 		bug.MissingWithoutStamp, bug.ReadKeysNotHeld, bug.AbortKeepsStamp, bug.ReceiptDroppedEarly, bug.HeldValueExpires,
 		bug.RerunAfterUnknown, bug.AbortErased, bug.CommitAnyTime, bug.ReceiptUndecided,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
