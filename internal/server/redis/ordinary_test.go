@@ -137,15 +137,19 @@ func TestLimitsOfOrdinaryTransactions(t *testing.T) {
 		members = append(members, strconv.Itoa(i))
 	}
 	c.want(":10000", members...)
+	removals := "SREM k " + strings.Join(members[2:302], "|SREM k ") // so many members that each step reads the whole key
 	for commands, want := range map[string]string{
-		"SREM k 1|SADD k a b":                        "-ERR set_too_large: …",
-		strings.Repeat("SREM k 1|", 101) + "SCARD k": "-ERR the number of writes, multiplied by …",
-		strings.Repeat("DEL k|", 1001) + "SCARD k":   "-ERR a transaction or script in database 0 can have at most 1000 writes…",
+		"SREM k 1|SADD k a b": "-ERR set_too_large: …",
+		removals:              "-ERR the number of writes, multiplied by …",
+		strings.Repeat("DEL k|", 1001) + "SCARD k": "-ERR a transaction or script in database 0 can have at most 1000 writes…",
 	} {
 		if got := c.exec(strings.Split(commands, "|")...); !matches(want, got) {
 			t.Errorf("%.30s: got %.200s, want %s", commands, got, want)
 		}
 		c.want(":10000", "SCARD", "k")
+	}
+	if got := c.exec(strings.Split(strings.Repeat("SREM k 1|", 300)+"SADD k 1", "|")...); !matches("[:1 :0 …", got) {
+		t.Errorf("as many writes of one member: got %.200s", got)
 	}
 	if got := c.exec(strings.Split(strings.Repeat("SMEMBERS k|", 30)+"DEL k", "|")...); !matches("-ERR the command was executed…", got) {
 		t.Errorf("a reply that is too large: got %.200s", got)
