@@ -53,6 +53,8 @@ func (w *writer) open(segment uint32) (err error) {
 	if w.file, err = d.FS.Create(d.join(fileOf(segment)), ""); err != nil {
 		return err
 	}
+	// If another program fills the disk, this space lets the node work until it notices that. Not all file systems can reserve it.
+	_ = w.file.Preallocate(0, int64(w.log.o.SegmentBytes))
 	return vfs.SyncDir(d.FS, d.Path)
 }
 
