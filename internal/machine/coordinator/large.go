@@ -25,7 +25,7 @@ type partial struct {
 	indexed bool
 	bytes   int
 
-	// excerpts is set if an answer to a get is an excerpt. answers then has all that findings.merged consists of.
+	// excerpts is set if an answer to a get is an excerpt. answers then has each set that was merged into findings.merged.
 	excerpts bool
 	answers  []version.Siblings
 

@@ -14,15 +14,15 @@ const (
 	// A history may have a quarter of its record's size, and at least minHistoryBytes, which is enough for 1,200 short writes that
 	// are under way at once. It needs historyOverhead times its size in memory.
 	historyShare, minHistoryBytes, historyOverhead = 4, 128 << 10, 5
-	// admitEach says which share of its requests a coordinator lets evict an index. Building one costs more than a request without
-	// it, so keys that are used rarely must not evict each other all the time.
+	// If the memory is full, a coordinator builds an index for only one in admitEach requests. That costs more than a request without
+	// an index, so keys that are used rarely must not evict each other all the time.
 	admitEach = 16
 )
 
 // largeKey is a large set or map that is in use (README.md, "Large sets and maps").
 type largeKey struct {
 	dataKey string
-	// history outlasts the index. Otherwise each merge of a whole set would make the summaries fail that are under way.
+	// history outlasts the index. Otherwise each merge of a whole set would cause the refusal of summaries that are under way.
 	history version.History
 	// sent is the clock of the latest summary that this node has sent to all owners, with the writes up to it.
 	sent     version.Clock
@@ -116,7 +116,7 @@ func (l *largeKeys) dropIndex(dataKey []byte) {
 }
 
 // Open is Read for a request that needs only some fields. For a large set or map it returns the index instead of the set. That is
-// valid until the next call. Unless always is set, it may spare the work of building one.
+// valid until the next call. Unless always is set, it may return the set if a new index would evict another one.
 func (r *Replica) Open(key core.Key, always bool, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
 	k, set, batch := r.open(key, always, out)
 	if k == nil {

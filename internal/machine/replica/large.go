@@ -169,8 +169,8 @@ func (r *Replica) hashLarge(key core.Key, k *largeKey) merkle.Hash {
 	return merkle.HashOf(t.scratch)
 }
 
-// appendChange appends a change that the index has already to the encoded record, and returns the length before it. If there is no
-// capacity left, it encodes the record anew and returns 0.
+// appendChange appends a change to the encoded record, and returns the record's previous length. The index must already have the
+// change. If there is no capacity left, appendChange encodes the record anew and returns 0.
 func (x *indexed) appendChange(c *version.Change) (kept int) {
 	var few [512]byte
 	encoded := c.AppendBinary(x.head.appendHead(few[:0]), x.index.Set().Clock())
