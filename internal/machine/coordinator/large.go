@@ -47,7 +47,7 @@ func (r *request) needsOnlyFields() bool {
 // readOwnFields is readLocal for such a request.
 func (r *request) readOwnFields(out *core.Out) (set version.Siblings, batch uint64) {
 	p := &r.found.partial
-	index, set, batch := r.c.local.Open(r.Key, false, out)
+	index, set, batch := r.c.local.OpenIfRoom(r.Key, out)
 	p.indexed = index != nil
 	if index == nil {
 		return set, batch
@@ -95,7 +95,7 @@ func (r *request) mergeSummary(now core.Now, p *peer, s *version.Summary, out *c
 func (r *request) mustReadWhole(out *core.Out) bool {
 	p := &r.found.partial
 	if !p.stored.IsEmpty() { // the replica may have changed since
-		index, set, _ := r.c.local.Open(r.Key, true, out)
+		index, set, _ := r.c.local.Open(r.Key, out)
 		if index != nil {
 			set.Clock = index.Set().Clock()
 		}

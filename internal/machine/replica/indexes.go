@@ -116,16 +116,32 @@ func (l *largeKeys) dropIndex(dataKey []byte) {
 }
 
 // Open is Read for a request that needs only some fields. For a large set or map it returns the index instead of the set. That is
-// valid until the next call. Unless always is set, it may return the set if a new index would evict another one.
-func (r *Replica) Open(key core.Key, always bool, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
-	k, set, batch := r.open(key, always, out)
+// valid until the next call.
+func (r *Replica) Open(key core.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
+	return indexOrSet(r.open(key, indexAlways, out))
+}
+
+// OpenIfRoom is Open, but may return the set if a new index would evict another one.
+func (r *Replica) OpenIfRoom(key core.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
+	return indexOrSet(r.open(key, indexIfRoom, out))
+}
+
+func indexOrSet(k *largeKey, set version.Siblings, batch uint64) (*types.Index, version.Siblings, uint64) {
 	if k == nil {
 		return nil, set, batch
 	}
 	return k.index, version.Siblings{}, batch
 }
 
-func (r *Replica) open(key core.Key, always bool, out *core.Out) (_ *largeKey, set version.Siblings, batch uint64) {
+// indexing says when a large key without an index gets one.
+type indexing uint8
+
+const (
+	indexAlways indexing = iota
+	indexIfRoom
+)
+
+func (r *Replica) open(key core.Key, when indexing, out *core.Out) (_ *largeKey, set version.Siblings, batch uint64) {
 	large := r.store.large
 	k := large.byKey[string(key.Data())]
 	if k != nil && k.indexed != nil {
@@ -137,7 +153,7 @@ func (r *Replica) open(key core.Key, always bool, out *core.Out) (_ *largeKey, s
 		return nil, rec.set, batch
 	}
 	var x *indexed
-	if always || k != nil || large.admits(rec.set) {
+	if when == indexAlways || k != nil || large.admits(rec.set) {
 		x = newIndexed(rec)
 	}
 	if x == nil {

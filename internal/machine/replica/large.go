@@ -26,7 +26,7 @@ func (r *Replica) writeLarge(w core.LocalWrite, out *core.Out) (result core.Loca
 		}
 		w.Known = version.Siblings{}
 	}
-	k, _, batch := r.open(w.Key, true, out)
+	k, _, batch := r.open(w.Key, indexAlways, out)
 	names := w.Update.Names()
 	if k == nil || names == nil || r.isUnusual(k, &w) {
 		return result, false
@@ -93,7 +93,7 @@ func (r *Replica) checkExcerpt(k *largeKey, before, after record, w core.LocalWr
 
 // Summarize returns the summary of a large key for a node that has this clock. For other keys it is Read.
 func (r *Replica) Summarize(key core.Key, since version.Clock, out *core.Out) (s *version.Summary, set version.Siblings, batch uint64) {
-	k, set, batch := r.open(key, true, out)
+	k, set, batch := r.open(key, indexAlways, out)
 	if k == nil {
 		return nil, set, batch
 	}
@@ -102,7 +102,7 @@ func (r *Replica) Summarize(key core.Key, since version.Clock, out *core.Out) (s
 
 // MergeSummary is Apply for the summary of a set. It returns the merged set, or nil if it needs the whole set instead.
 func (r *Replica) MergeSummary(key core.Key, s *version.Summary, out *core.Out) (merged *core.LazySet, batch uint64) {
-	k, _, batch := r.open(key, true, out)
+	k, _, batch := r.open(key, indexAlways, out)
 	if k == nil {
 		return nil, 0
 	}
