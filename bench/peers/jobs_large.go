@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -237,20 +236,6 @@ func (l load) measureCost(ctx context.Context, s largeStore, run func() (*bench.
 	n := float64(r.Operations)
 	each := [3]float64{(cpuAfter - cpu) * 1e6 / n, (sentAfter - sent) / n, (writtenAfter - written) / n}
 	return largeCost{each, r.Operations, r.Errors}, errors.Join(errCPU, errSent)
-}
-
-// deviceBytes returns how much all processes have written to the block device of the data directories below dir, or NaN if there
-// is no such device. write_bytes in /proc can be several times too high: it counts a whole folio of the page cache for each sync.
-func deviceBytes(dir string) float64 {
-	const sectorsField, sectorBytes = 6, 512
-	var info unix.Stat_t
-	errDir := unix.Stat(cmp.Or(dir, os.TempDir()), &info)
-	stat, errDevice := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(info.Dev), unix.Minor(info.Dev)))
-	if errDir != nil || errDevice != nil {
-		return math.NaN()
-	}
-	sectors, _ := strconv.ParseFloat(strings.Fields(string(stat))[sectorsField], 64)
-	return sectors * sectorBytes
 }
 
 // entryCaller sends requests for random entries over one connection.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // cpuSeconds returns the CPU time of some processes, which the kernel counts in ticks of 10 ms.
@@ -73,14 +76,24 @@ func memoryMiB(pid int) float64 {
 	return kib / 1024
 }
 
-// ioBytes returns the sum of a field in /proc/PID/io of some processes. write_bytes counts what they have sent to the disk,
-// and rchar what they have read from files and sockets, also from the kernel's cache.
-func ioBytes(field string, pids ...int) (total float64) {
-	for _, pid := range pids {
-		n, _ := strconv.ParseFloat(procField(fmt.Sprintf("/proc/%d/io", pid), field), 64)
-		total += n
+// readBytes returns how much a process has read from files and sockets, also from the kernel's cache.
+func readBytes(pid int) float64 {
+	n, _ := strconv.ParseFloat(procField(fmt.Sprintf("/proc/%d/io", pid), "rchar"), 64)
+	return n
+}
+
+// deviceBytes returns how much all processes have written to the block device of the data directories below dir, or NaN if there
+// is no such device. write_bytes in /proc can be several times too high: it counts a whole folio of the page cache for each sync.
+func deviceBytes(dir string) float64 {
+	const sectorsField, sectorBytes = 6, 512
+	var info unix.Stat_t
+	errDir := unix.Stat(cmp.Or(dir, os.TempDir()), &info)
+	stat, errDevice := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(info.Dev), unix.Minor(info.Dev)))
+	if errDir != nil || errDevice != nil {
+		return math.NaN()
 	}
-	return total
+	sectors, _ := strconv.ParseFloat(strings.Fields(string(stat))[sectorsField], 64)
+	return sectors * sectorBytes
 }
 
 // machineName describes the machine for the results.

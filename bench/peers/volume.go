@@ -117,7 +117,7 @@ func (l load) measureRequests(s store) (*requests, error) {
 	if err != nil {
 		return nil, err
 	}
-	written, began := ioBytes("write_bytes", s.pids()...), time.Now()
+	written, began := deviceBytes(l.dir), time.Now()
 	keys := min(l.keys, volumePuts)
 	if err := l.fillFrom(l.keys-keys, callers); err != nil {
 		return nil, fmt.Errorf("write the keys: %w", err)
@@ -131,7 +131,7 @@ func (l load) measureRequests(s store) (*requests, error) {
 		return nil, err
 	}
 	q.fill.Servers = 1e6 * (after - cpu) / float64(keys)
-	q.written = (ioBytes("write_bytes", s.pids()...) - written) / float64(len(s.pids())) / float64(keys) / float64(l.size)
+	q.written = (deviceBytes(l.dir) - written) / float64(len(s.pids())) / float64(keys) / float64(l.size)
 	if q.get, err = l.measurePhase(s, callers, manyCallers, "get"); err != nil {
 		return nil, err
 	}

@@ -336,7 +336,7 @@ func (m *moves) repair() error {
 	if err != nil {
 		return err
 	}
-	before, began := []float64{ioBytes("rchar", m.pids()[0]), ioBytes("rchar", m.pids()[1]), 0}, time.Now()
+	before, began := []float64{readBytes(m.pids()[0]), readBytes(m.pids()[1]), 0}, time.Now()
 	if err := m.startThird(); err != nil {
 		return err
 	}
@@ -347,7 +347,7 @@ func (m *moves) repair() error {
 	}
 	most := 0.0
 	for i, pid := range m.pids() {
-		most = max(most, (ioBytes("rchar", pid)-before[i])/float64(keys*m.size))
+		most = max(most, (readBytes(pid)-before[i])/float64(keys*m.size))
 	}
 	after, err := m.countRepaired(m.cluster)
 	if err != nil {
