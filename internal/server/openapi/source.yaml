@@ -811,8 +811,8 @@ components:
       in: header
       description: >
         For a client that deletes what is listed: the `w` of its deletes, or `default`. The list leaves out a deleted key or row
-        only when that many nodes store the delete.
-      schema: {type: string, pattern: '^(default|[1-9][0-9]*)$'}
+        only when that many nodes store the delete. An empty header has no effect.
+      schema: {type: string, pattern: '^(default|\+?0*[1-9][0-9]*)?$'}
     Idempotency-Key:
       in: header
       description: A new name for each write. Retry a put or delete with the same name. A retried increment can still count twice.
