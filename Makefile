@@ -264,7 +264,7 @@ bench: ## run benchmarks: make bench BENCH=Put; BENCHTIME=1x only checks that th
 	@$(GO) test -tags long -run '^$$' -bench '$(BENCH)' -benchtime '$(BENCHTIME)' -benchmem -timeout 1h ./...
 
 .PHONY: peers
-peers: build ## compare the store with others, in 15 minutes; sessions, rate limits, carts and refills beside release 0.5 and Redis: make peers PEERS=-jobs
+peers: build ## compare the store with others, in 15 minutes; sessions, rate limits, carts and refills beside Redis: make peers PEERS=-jobs
 	@cd bench/peers && $(GO) build -o ../../bin/peer-bench .
 	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
 

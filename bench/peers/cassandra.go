@@ -85,7 +85,6 @@ func (c *cassandra) start(dir string, _ int) error {
 	for _, q := range []string{
 		"CREATE KEYSPACE b WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
 		"CREATE TABLE b.kv (k text PRIMARY KEY, v blob)",
-		"CREATE TABLE b.rows (c text, s text, v blob, PRIMARY KEY (c, s))",
 	} {
 		if err := c.session.Query(q).Exec(); err != nil {
 			return err

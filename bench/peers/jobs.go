@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -16,11 +15,9 @@ import (
 // The stores of -jobs.
 const (
 	thisTree = "dynamo"
-	release  = "dynamo-0.5"
 	jobsPeer = "redis-waitaof"
 
-	releaseCommit = "46d10a72"
-	tlsSuffix     = "+tls" // follows the name of a store that runs with TLS and a user
+	tlsSuffix = "+tls" // follows the name of a store that runs with TLS and a user
 )
 
 // The parts of -jobs.
@@ -39,7 +36,6 @@ const (
 // jobFlags are the flags that only -jobs has.
 type jobFlags struct {
 	parts, nodeFlags string
-	releaseProgram   string
 	inTurns          string
 	withTLS          bool
 	besideRate       float64
@@ -67,7 +63,7 @@ func (c *command) measureJobs() error {
 		return c.measureEntries()
 	}
 	parts, errParts := choose("parts", c.parts, partRates, partCosts, partRefill)
-	names, errStores := choose("stores", c.stores, release, thisTree, jobsPeer)
+	names, errStores := choose("stores", c.stores, thisTree, jobsPeer)
 	ops, errOps := choose("op", c.ops, jobNames()...)
 	if err := errors.Join(refuseFlags("-jobs", "size"), errParts, errStores, errOps, c.applyJobDefaults()); err != nil {
 		return err
@@ -76,19 +72,15 @@ func (c *command) measureJobs() error {
 	if c.inTurns != "" {
 		return c.eachSetup(func(_ int, with setup) error { return c.compareInTurns(strings.Split(c.inTurns, ","), with, nil) })
 	}
-	programs, err := c.findPrograms(names)
-	if err != nil {
-		return err
-	}
 	if slices.Contains(parts, partRates) {
-		if err := c.recording(func(record func(int, figures)) error { return c.measureRates(names, programs, record) }); err != nil {
+		if err := c.recording(func(record func(int, figures)) error { return c.measureRates(names, record) }); err != nil {
 			return err
 		}
 	}
-	if slices.Equal(parts, []string{partRates}) {
+	if slices.Equal(parts, []string{partRates}) || !slices.Contains(names, thisTree) {
 		return nil
 	}
-	return c.measureManySessions(parts, programs)
+	return c.measureManySessions(parts)
 }
 
 // choose returns those of the allowed names that the list of a flag has, or all if the flag is not given.
@@ -129,38 +121,9 @@ func (c *command) applyJobDefaults() (err error) {
 	return err
 }
 
-// findPrograms returns the program of each store of this project in names. It builds the releases that no flag names.
-func (c *command) findPrograms(names []string) (programs map[string]string, err error) {
-	programs = map[string]string{}
-	for _, name := range names {
-		switch name {
-		case thisTree:
-			programs[name], err = os.Getenv("DYNAMO"), new(dynamo).installed()
-		case release:
-			programs[name], err = findRelease(c.releaseProgram, releaseCommit)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("find the program of %s: %w", name, err)
-		}
-	}
-	return programs, nil
-}
-
-// findRelease returns the given program, or else builds that of a commit.
-func findRelease(program, commit string) (string, error) {
-	if program != "" {
-		return exec.LookPath(program)
-	}
-	fmt.Fprintf(os.Stderr, "building the release %s, unless it is cached\n", commit)
-	build := exec.CommandContext(context.Background(), "go", "run", "./test/compat/cached", commit)
-	build.Stderr = os.Stderr
-	path, err := build.Output()
-	return strings.TrimSpace(string(path)), err
-}
-
-// newNodes returns a cluster of a program for -jobs.
-func (c *command) newNodes(program string) *dynamo {
-	return &dynamo{program: program, engine: "pebble", flags: strings.Fields(c.nodeFlags)}
+// newNodes returns a cluster for -jobs.
+func (c *command) newNodes() *dynamo {
+	return &dynamo{engine: "pebble", flags: strings.Fields(c.nodeFlags)}
 }
 
 // setup says how the clients of the jobs are connected.
@@ -198,11 +161,11 @@ func (c *command) eachSetup(measure func(round int, with setup) error) error {
 }
 
 // measureRates starts the stores in turns, and runs the jobs on each, in each setup.
-func (c *command) measureRates(names []string, programs map[string]string, record func(round int, f figures)) error {
+func (c *command) measureRates(names []string, record func(round int, f figures)) error {
 	return c.eachSetup(func(round int, with setup) error {
 		for _, name := range names {
 			fmt.Fprintf(os.Stderr, "round %d of %d: starting %s\n", round+1, c.rounds, name)
-			if err := c.measureSetup(name, programs[name], with, func(f figures) { record(round, f) }); err != nil {
+			if err := c.measureSetup(name, with, func(f figures) { record(round, f) }); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -211,12 +174,12 @@ func (c *command) measureRates(names []string, programs map[string]string, recor
 }
 
 // measureSetup runs the jobs on new servers of a store.
-func (c *command) measureSetup(name, program string, with setup, record func(figures)) error {
-	nodes := c.newNodes(program)
+func (c *command) measureSetup(name string, with setup, record func(figures)) error {
+	nodes := c.newNodes()
 	nodes.access = with.access
 	l, s := c.load, jobStore(nodes)
 	if name == jobsPeer {
-		s = &redisStore{processes: processes{access: with.access}, synced: true, onDisks: true}
+		s = &redisStore{processes: processes{access: with.access}, synced: true}
 		l.ops = slices.DeleteFunc(slices.Clone(l.ops), func(op string) bool { return op == goPut })
 	}
 	if err := s.installed(); err != nil {
@@ -234,7 +197,7 @@ func (c *command) measureSetup(name, program string, with setup, record func(fig
 		if err := l.measureGoPut(s, with.callers, each); err != nil {
 			return err
 		}
-		return l.runJobs(s, with.callers, "", each)
+		return l.runJobs(s, with.callers, each)
 	})
 }
 
@@ -256,15 +219,12 @@ func (l load) measureGoPut(s store, n int, each func(figures)) error {
 }
 
 // runJobs runs the jobs that are among the operations. It writes the keys of each job before, unless an earlier job has the
-// same ones. If the store has sessions already, stored is the prefix of their keys.
-func (l load) runJobs(s jobStore, callers int, stored string, each func(figures)) error {
-	written := map[string]bool{stored: true}
+// same ones.
+func (l load) runJobs(s jobStore, callers int, each func(figures)) error {
+	written := map[string]bool{}
 	for _, job := range bench.Jobs() {
 		if !slices.Contains(l.ops, job.Name) {
 			continue
-		}
-		if stored != "" && job.Prefix == bench.SessionPrefix {
-			job.Prefix, job.Keys = stored, uint64(l.keys)
 		}
 		if !written[job.Prefix] {
 			if err := l.fillJob(s, job); err != nil {

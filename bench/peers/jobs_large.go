@@ -65,13 +65,9 @@ type largeStore interface {
 
 // measureEntries measures partLarge and prints its table. After an error it prints what it has.
 func (c *command) measureEntries() error {
-	names, errStores := choose("stores", c.stores, thisTree, release, jobsPeer)
+	names, errStores := choose("stores", c.stores, thisTree, jobsPeer)
 	sizes, errFlags := c.applyLargeFlags()
 	if err := errors.Join(errStores, errFlags); err != nil {
-		return err
-	}
-	programs, err := c.findPrograms(names)
-	if err != nil {
 		return err
 	}
 	costs := largeCosts{}
@@ -79,9 +75,9 @@ func (c *command) measureEntries() error {
 		fmt.Printf("Measured on %s, with %d connections. Costs are per request.\n\n%s", machineName(), c.callers[0], costs.table(sizes))
 	}()
 	for _, name := range names {
-		s := largeStore(c.newNodes(programs[name]))
+		s := largeStore(c.newNodes())
 		if name == jobsPeer {
-			s = &redisStore{synced: true, onDisks: true}
+			s = &redisStore{synced: true}
 		}
 		if err := s.installed(); err != nil {
 			fmt.Fprintf(os.Stderr, "%s is left out: %v\n", name, err)
@@ -427,9 +423,9 @@ func (costs largeCosts) table(sizes []int) string {
 	var out strings.Builder
 	out.WriteString("| request | entries |")
 	for _, figure := range []string{"server CPU µs", "bytes between servers", "bytes to disk"} {
-		fmt.Fprintf(&out, " %s | against %d | 0.5 | Redis |", figure, sizes[0])
+		fmt.Fprintf(&out, " %s | against %d | Redis |", figure, sizes[0])
 	}
-	fmt.Fprintf(&out, " errors | 0.5 | Redis |\n|---|%s\n", strings.Repeat("--:|", 16))
+	fmt.Fprintf(&out, " errors | Redis |\n|---|%s\n", strings.Repeat("--:|", 12))
 	for _, op := range largeOps() {
 		for _, size := range sizes {
 			if cells := costs.row(op.name, size, sizes[0]); strings.Join(cells, "") != "" {
@@ -443,12 +439,12 @@ func (costs largeCosts) table(sizes []int) string {
 // row returns the cells of an operation at one size. Those without a measurement are empty.
 func (costs largeCosts) row(op string, size, firstSize int) (cells []string) {
 	of := func(store string, size int) largeCost { return costs[phaseOf{store: store, op: op, size: size}] }
-	first, ours, released, peer := of(thisTree, firstSize), of(thisTree, size), of(release, size), of(jobsPeer, size)
+	first, ours, peer := of(thisTree, firstSize), of(thisTree, size), of(jobsPeer, size)
 	for i := range ours.each {
 		ratio := cell("%.2f ×", math.Round(ours.each[i])/math.Round(first.each[i]))
-		cells = append(cells, ours.figure(i), ratio, released.figure(i), peer.figure(i))
+		cells = append(cells, ours.figure(i), ratio, peer.figure(i))
 	}
-	return append(cells, ours.failures(), released.failures(), peer.failures())
+	return append(cells, ours.failures(), peer.failures())
 }
 
 func (c largeCost) figure(i int) string {

@@ -28,7 +28,10 @@ type manySessions struct {
 }
 
 // measureManySessions measures the costs and the refills, and prints a table for each round. After an error it prints what it has.
-func (c *command) measureManySessions(parts []string, programs map[string]string) error {
+func (c *command) measureManySessions(parts []string) error {
+	if err := new(dynamo).installed(); err != nil {
+		return err
+	}
 	save, err := bench.ParseJob("save")
 	l, count := c.load, 1
 	l.keys, l.phase = c.manyKeys, 2*c.phase // compactions come at longer intervals
@@ -36,17 +39,10 @@ func (c *command) measureManySessions(parts []string, programs map[string]string
 		count = c.rounds
 	}
 	for round := 0; round < count && err == nil; round++ {
-		var columns []*readings
-		for _, name := range []string{release, thisTree} {
-			if programs[name] == "" || err != nil {
-				continue
-			}
-			r := &readings{name: name}
-			m := &manySessions{moves: &moves{load: l, results: r}, save: save, besideRate: c.besideRate}
-			columns, err = append(columns, r), m.withNodes(c.newNodes(programs[name]), m.steps(parts)...)
-		}
-		_, printErr := fmt.Printf("\nRound %d with %d sessions and GOMEMLIMIT=%s:\n\n%s", round+1, l.keys, volumeMemory, volumeTable(columns))
-		err = errors.Join(err, printErr)
+		r := &readings{name: fmt.Sprintf("round %d with %d sessions and GOMEMLIMIT=%s", round+1, l.keys, volumeMemory)}
+		m := &manySessions{moves: &moves{load: l, results: r}, save: save, besideRate: c.besideRate}
+		err = m.withNodes(c.newNodes(), m.steps(parts)...)
+		err = errors.Join(err, printReadings(r))
 	}
 	return err
 }
@@ -59,9 +55,7 @@ func (m *manySessions) steps(parts []string) []func() error {
 			if !slices.Contains(parts, partCosts) || !slices.Contains(m.ops, name) {
 				return nil
 			}
-			l := m.load
-			l.ops = []string{name}
-			return l.runJobs(m.dynamo, manyCallers, bench.SessionPrefix, func(f figures) { m.results.add(name, "cost at most 1.1 ×", f.Servers, "%s", describeRate(f)) })
+			return m.addCost(name)
 		}
 	}
 	steps := []func() error{
@@ -74,8 +68,21 @@ func (m *manySessions) steps(parts []string) []func() error {
 	return steps
 }
 
+// addCost runs a job on the sessions, and adds its row.
+func (m *manySessions) addCost(name string) error {
+	job, err := bench.ParseJob(name)
+	if err != nil {
+		return err
+	}
+	f, err := m.measureJob(m.dynamo, job, manyCallers)
+	if err == nil {
+		m.results.add(name, f.Servers, "%s", describeRate(f))
+	}
+	return err
+}
+
 func (m *manySessions) addDiskSpace() error {
-	m.results.add("disk space of a node", "", m.bytes, "%.0f MB, %.0f bytes for a session", m.bytes/1e6, m.bytes/float64(m.keys))
+	m.results.add("disk space of a node", m.bytes, "%.0f MB, %.0f bytes for a session", m.bytes/1e6, m.bytes/float64(m.keys))
 	return nil
 }
 
@@ -86,9 +93,9 @@ func (m *manySessions) timeRefill() (time.Duration, error) {
 }
 
 // addRefill adds the row of a refill, with a remark after its rate.
-func (m *manySessions) addRefill(row, goal string, took time.Duration, remark string) {
+func (m *manySessions) addRefill(row string, took time.Duration, remark string) {
 	rate := m.bytes / took.Seconds()
-	m.results.add(row, goal, took.Seconds(), "%.1f s, %.1f MB/s, %.3f × cp%s", took.Seconds(), rate/1e6, rate/m.cp, remark)
+	m.results.add(row, took.Seconds(), "%.1f s, %.1f MB/s, %.3f × cp%s", took.Seconds(), rate/1e6, rate/m.cp, remark)
 }
 
 func (m *manySessions) refillAfterBurst() error {
@@ -97,13 +104,13 @@ func (m *manySessions) refillAfterBurst() error {
 		return err
 	}
 	m.burstEnd = time.Now()
-	m.results.add("burst of saves", "", burst.Servers, "%s", describeRate(burst))
+	m.results.add("burst of saves", burst.Servers, "%s", describeRate(burst))
 	if m.besideRate == 0 {
 		m.besideRate = max(1, besideShare*burst.Rate)
 	}
 	took, err := m.timeRefill()
 	if err == nil {
-		m.addRefill("refill right after the burst", "0.2 × cp", took, "")
+		m.addRefill("refill right after the burst", took, "")
 	}
 	return err
 }
@@ -111,7 +118,7 @@ func (m *manySessions) refillAfterBurst() error {
 func (m *manySessions) refillIdle() (err error) {
 	<-time.After(time.Until(m.burstEnd.Add(burstMemory)))
 	if m.idleRefill, err = m.timeRefill(); err == nil {
-		m.addRefill("refill of an idle cluster", "", m.idleRefill, "")
+		m.addRefill("refill of an idle cluster", m.idleRefill, "")
 	}
 	return err
 }
@@ -134,7 +141,7 @@ func (m *manySessions) refillBesideLoad() error {
 		return err
 	}
 	showErrors(beside)
-	m.addRefill("refill beside saves", "0.5 × idle, none failed", took, fmt.Sprintf(", %.2f × idle; %.0f saves/s, %d failed, p99 %.0f ms",
+	m.addRefill("refill beside saves", took, fmt.Sprintf(", %.2f × idle; %.0f saves/s, %d failed, p99 %.0f ms",
 		m.idleRefill.Seconds()/took.Seconds(), beside.Rate, beside.Errors, beside.Latency.P99))
 	return nil
 }

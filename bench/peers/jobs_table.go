@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// The goals for the rates with manyCallers, as ratios to that of Redis.
-const meanGoal, writeGoal, saveGoal, getGoal = 0.8, 0.55, 1.0, 0.6
-
 // compareJobs returns the table of the jobs in Markdown.
 func (r rounds) compareJobs() string {
 	var counts []int
@@ -18,8 +15,8 @@ func (r rounds) compareJobs() string {
 	}
 	slices.Sort(counts)
 	var out strings.Builder
-	out.WriteString("| callers | job | a second | 0.5 | Redis | server CPU µs | 0.5 | Redis | rate against 0.5 | against Redis | goal against Redis |\n")
-	out.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	out.WriteString("| callers | job | a second | Redis | server CPU µs | Redis | rate against Redis |\n")
+	out.WriteString("|--:|---|--:|--:|--:|--:|--:|\n")
 	for _, callers := range slices.Compact(counts) {
 		r.writeJobs(&out, callers, "")
 		r.writeJobs(&out, callers, tlsSuffix)
@@ -27,20 +24,17 @@ func (r rounds) compareJobs() string {
 	return out.String()
 }
 
-// jobRow has the figures of this tree, of the release and of Redis. A missing figure is 0.
-type jobRow struct{ rates, times [3]float64 }
+// jobRow has the figures of this tree and of Redis. A missing figure is 0.
+type jobRow struct{ rates, times [2]float64 }
 
 // writeJobs writes the rows of one setup, and the geometric mean of its jobs that write.
 func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
-	write := func(name string, row jobRow, goal float64) {
-		if callers != manyCallers {
-			goal = 0
-		}
+	write := func(name string, row jobRow) {
 		cells := []string{fmt.Sprintf("%d%s", callers, suffix), name}
 		for _, n := range slices.Concat(row.rates[:], row.times[:]) {
 			cells = append(cells, cell("%.0f", n))
 		}
-		cells = append(cells, cell("%.2f ×", row.rates[0]/row.rates[1]), cell("%.2f ×", row.rates[0]/row.rates[2]), cell("≥ %.2f", goal))
+		cells = append(cells, cell("%.2f ×", row.rates[0]/row.rates[1]))
 		fmt.Fprintf(out, "| %s |\n", strings.Join(cells, " | "))
 	}
 	var writing []jobRow
@@ -49,39 +43,25 @@ func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
 		if row == (jobRow{}) {
 			continue
 		}
-		goal, inMean := jobGoal(name)
-		write(name, row, goal)
-		if inMean {
+		write(name, row)
+		if name != goPut && name != "set" && name != "get" {
 			writing = append(writing, row)
 		}
 	}
 	if len(writing) > 1 {
-		write(fmt.Sprintf("geometric mean of %d jobs that write", len(writing)), geometricMean(writing), meanGoal)
+		write(fmt.Sprintf("geometric mean of %d jobs that write", len(writing)), geometricMean(writing))
 	}
 }
 
 // jobRow returns the medians of a job or of goPut.
 func (r rounds) jobRow(name string, callers int, suffix string) (row jobRow) {
-	stores := []string{thisTree + suffix, release + suffix, jobsPeer + suffix}
+	stores := []string{thisTree + suffix, jobsPeer + suffix}
 	for p := range r {
 		if i := slices.Index(stores, p.store); i >= 0 && p.op == name && p.callers == callers {
 			row.rates[i], row.times[i] = r.median(p, rate), r.median(p, serverTime)
 		}
 	}
 	return row
-}
-
-// jobGoal returns the goal of a job, or 0 if it has none, and whether the job counts in the mean.
-func jobGoal(name string) (goal float64, inMean bool) {
-	switch name {
-	case goPut, "set":
-		return 0, false
-	case "get":
-		return getGoal, false
-	case "login", "save":
-		return saveGoal, true
-	}
-	return writeGoal, true
 }
 
 // cell formats a number. It returns nothing for a missing figure, and for a ratio with one.
@@ -93,7 +73,7 @@ func cell(format string, n float64) string {
 }
 
 func geometricMean(rows []jobRow) jobRow {
-	mean, exponent := jobRow{[3]float64{1, 1, 1}, [3]float64{1, 1, 1}}, 1/float64(len(rows))
+	mean, exponent := jobRow{[2]float64{1, 1}, [2]float64{1, 1}}, 1/float64(len(rows))
 	for _, row := range rows {
 		for i := range row.rates {
 			mean.rates[i] *= math.Pow(row.rates[i], exponent)

@@ -20,8 +20,8 @@ func (c *command) compareInTurns(programs []string, with setup, started []*dynam
 	if len(programs) == 0 {
 		return c.printTurns(started, with.callers)
 	}
-	nodes := c.newNodes(programs[0])
-	nodes.access = with.access
+	nodes := c.newNodes()
+	nodes.program, nodes.access = programs[0], with.access
 	return c.withServers(programs[0], nodes, 1, func() error { return c.compareInTurns(programs[1:], with, append(started, nodes)) })
 }
 

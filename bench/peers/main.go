@@ -77,10 +77,9 @@ func main() {
 	flag.BoolVar(&c.disk, "disk", false, "only measure small writes with fdatasync")
 	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server fails (default stores: "+conditionalStores+")")
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
-	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside release 0.5 and Redis; README.md has its stores and defaults")
+	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside Redis; README.md has its stores and defaults")
 	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: these three); or large, with numbers of entries in -size")
 	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
-	flag.StringVar(&c.releaseProgram, "program-0.5", "", "with -jobs: the program of release 0.5 (default: build it from the history)")
 	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs: compare only these builds of dynamo, separated by commas, in short turns")
 	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
 	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
@@ -135,7 +134,7 @@ func (c *command) run() error {
 	if c.jobs {
 		return c.measureJobs()
 	}
-	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "program-0.5", "in-turns", "tls", "beside-rate", "many-keys", "chart"); err != nil {
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "in-turns", "tls", "beside-rate", "many-keys", "chart"); err != nil {
 		return err
 	}
 	if c.conditional || c.onlyRenewals {

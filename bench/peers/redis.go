@@ -20,9 +20,8 @@ import (
 // a get reads from the primary.
 type redisStore struct {
 	processes
-	synced  bool // each server syncs each write to its file
-	onDisks bool // a put waits until the primary and a replica have done so
-	client  *redis.Client
+	synced bool // a put waits until the primary and a replica have synced it to their files
+	client *redis.Client
 }
 
 // redisProtocol is dynamo-memory, used through the client of Redis. The callers are spread over the nodes.
@@ -123,7 +122,7 @@ func (c redisCommands) sendAndWait(ctx context.Context, writes redis.Pipeliner) 
 }
 
 func (s *redisStore) installed() error {
-	if err := findProgram("redis-server", "redis-server"); err != nil || !s.onDisks {
+	if err := findProgram("redis-server", "redis-server"); err != nil || !s.synced {
 		return err
 	}
 	text, err := exec.CommandContext(context.Background(), "redis-server", "--version").Output()
@@ -185,7 +184,7 @@ func (s *redisStore) commands(connections int) redisCommands {
 
 // wait returns the command that waits until a write has two copies.
 func (s *redisStore) wait() []any {
-	if s.onDisks {
+	if s.synced {
 		return []any{"waitaof", 1, 1, 2000}
 	}
 	return []any{"wait", 1, 2000}

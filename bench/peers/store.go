@@ -39,8 +39,7 @@ func stores() map[string]store {
 		"etcd":           &etcd{},
 		"nats-sync":      &natsStore{},
 		"redis":          &redisStore{},
-		"redis-aof":      &redisStore{synced: true},
-		"redis-waitaof":  &redisStore{synced: true, onDisks: true},
+		"redis-waitaof":  &redisStore{synced: true},
 	}
 }
 

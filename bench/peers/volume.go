@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -25,35 +23,6 @@ const (
 	largeKeys    = 1000
 )
 
-// reading is one cell of the table of -volume.
-type reading struct {
-	row, goal string
-	text      string
-	cost      float64 // for a byte or an operation, in any unit; it shows what gets slower with more data
-}
-
-// readings are the results for one amount of data, or for one store.
-type readings struct {
-	name string // heading of their column
-	all  []reading
-}
-
-// add adds a result. It prints it at once, because a run takes long.
-func (r *readings) add(row, goal string, cost float64, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	r.all = append(r.all, reading{row, goal, text, cost})
-	fmt.Fprintf(os.Stderr, "%s: %s: %s\n", r.name, row, text)
-}
-
-// find returns the result of a row. It is empty if the run has failed before this row.
-func (r *readings) find(row string) reading {
-	i := slices.IndexFunc(r.all, func(x reading) bool { return x.row == row })
-	if i < 0 {
-		return reading{}
-	}
-	return r.all[i]
-}
-
 // measureVolume measures requests and the moving of data with each amount of data. After an error it prints what it has.
 func (c *command) measureVolume() error {
 	if err := refuseFlags("-volume", "callers", "keys", "op", "out", "quiet", "rounds", "size", "stores"); err != nil {
@@ -66,8 +35,8 @@ func (c *command) measureVolume() error {
 	if err := stores()[volumeStore].installed(); err != nil {
 		return err
 	}
-	large, err := c.measureLarge()
 	var columns []*readings
+	err = c.measureLargeValues()
 	for _, keys := range counts {
 		if err != nil {
 			break
@@ -75,8 +44,7 @@ func (c *command) measureVolume() error {
 		r := &readings{name: strconv.FormatFloat(float64(keys)/1e6, 'g', -1, 64) + " GB"}
 		columns, err = append(columns, r), c.measureAmount(r, keys)
 	}
-	_, printErr := fmt.Printf("Measured on %s.\n\n%s\n%s", machineName(), volumeTable(columns), large.compareLarge())
-	return errors.Join(err, printErr)
+	return errors.Join(err, printReadings(columns...))
 }
 
 // measureAmount fills one store after the other with so many sessions.
@@ -142,17 +110,17 @@ func (l load) measureRequests(s store) (*requests, error) {
 // addTo adds the rows of the requests. theirs is nil if Cassandra is not installed.
 func (q *requests) addTo(r *readings, theirs *requests) {
 	peer := cmp.Or(theirs, new(requests))
-	add := func(row, goal string, ours, theirs figures) {
+	add := func(row string, ours, theirs figures) {
 		text := describeRate(ours)
 		if theirs.Rate > 0 {
 			text += fmt.Sprintf("; %.2f × Cassandra (%s)", ours.Rate/theirs.Rate, describeRate(theirs))
 		}
-		r.add(row, goal, ours.Servers, "%s", text)
+		r.add(row, ours.Servers, "%s", text)
 	}
-	add("puts of new keys", "2 × Cassandra", q.fill, peer.fill)
-	r.add("bytes written for a byte of new values", "at most 3.5", q.written, "%.1f", q.written)
-	add("overwrites", "2 × Cassandra", q.put, peer.put)
-	add("gets, uniform", "cost at most 1.5 ×", q.get, peer.get)
+	add("puts of new keys", q.fill, peer.fill)
+	r.add("bytes written for a byte of new values", q.written, "%.1f", q.written)
+	add("overwrites", q.put, peer.put)
+	add("gets, uniform", q.get, peer.get)
 }
 
 func describeRate(f figures) string {
@@ -163,68 +131,10 @@ func describeRate(f figures) string {
 	return text
 }
 
-// volumeTable returns a Markdown table with a column for each readings. If there are several, a further column
-// compares the costs of the last and the first.
-func volumeTable(columns []*readings) string {
-	if len(columns) == 0 {
-		return ""
-	}
-	var out strings.Builder
-	head := []string{""}
-	for _, c := range columns {
-		head = append(head, c.name)
-	}
-	if len(columns) > 1 {
-		head = append(head, "cost, last to first")
-	}
-	fmt.Fprintf(&out, "| %s | goal |\n|---|%s---|\n", strings.Join(head, " | "), strings.Repeat("--:|", len(head)-1))
-	for _, first := range columns[0].all {
-		cells, last := []string{first.row}, first
-		for _, c := range columns {
-			last = c.find(first.row)
-			cells = append(cells, last.text)
-		}
-		switch {
-		case len(columns) == 1:
-		case first.cost > 0 && last.cost > 0:
-			cells = append(cells, fmt.Sprintf("%.2f ×", last.cost/first.cost))
-		default:
-			cells = append(cells, "")
-		}
-		fmt.Fprintf(&out, "| %s | %s |\n", strings.Join(cells, " | "), first.goal)
-	}
-	return out.String()
-}
-
-// measureLarge measures requests with large values.
-func (l load) measureLarge() (rounds, error) {
+// measureLargeValues measures requests with large values, and prints their table.
+func (l load) measureLargeValues() error {
 	l.size, l.keys, l.callers, l.ops = largeValue, largeKeys, []int{largeCallers}, []string{"put", "get"}
-	all := rounds{}
-	names, err := installedStores(volumeStore + ",redis-aof,nats-sync")
-	for _, name := range names {
-		err = l.measure(name, func(f figures) {
-			fmt.Fprintf(os.Stderr, "256 KiB: %s %s: %s\n", name, f.Op, describeRate(f))
-			all.add(f, 100)
-		})
-		if err != nil {
-			break
-		}
-	}
-	return all, err
-}
-
-// compareLarge returns the results of measureLarge as a Markdown table.
-func (r rounds) compareLarge() string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "| 256 KiB, %d callers | ours | beside | theirs | ratio | goal |\n|---|--:|---|--:|--:|--:|\n", largeCallers)
-	for _, c := range []struct {
-		op, theirs string
-		goal       float64
-	}{{"put", "redis-aof", 1}, {"put", "nats-sync", 1}, {"get", "nats-sync", 0.5}} {
-		ours := r.median(phaseOf{volumeStore, c.op, largeValue, largeCallers}, rate)
-		if theirs := r.median(phaseOf{c.theirs, c.op, largeValue, largeCallers}, rate); theirs > 0 {
-			fmt.Fprintf(&out, "| %s | %.0f/s | `%s` | %.0f/s | %.2f × | %.1f × |\n", c.op, ours, c.theirs, theirs, ours/theirs, c.goal)
-		}
-	}
-	return out.String()
+	r := &readings{name: "256 KiB"}
+	err := l.measure(volumeStore, func(f figures) { r.add(f.Op, f.Servers, "%s", describeRate(f)) })
+	return errors.Join(err, printReadings(r))
 }

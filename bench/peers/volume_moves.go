@@ -13,13 +13,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 const (
-	// moveGoal is the goal of refills and layout changes.
-	moveGoal = "0.25 × cp"
 	// fewPartitions makes partitions as large as those of a node with 64 times the data and the default settings.
 	fewPartitions = "16"
 	// keysPerDifference says how many keys need repair: one in so many.
@@ -49,17 +46,10 @@ func (l load) measureMoves(r *readings, fill func(store) error) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	m := &moves{load: l, results: r, backup: filepath.Join(dir, "backup")}
 	filled := func() error { return fill(m.dynamo) }
-	if err := m.withCluster(nil, m.preload, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp, m.jobs); err != nil {
+	if err := m.withCluster(nil, m.preload, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp); err != nil {
 		return err
 	}
 	return m.withCluster([]string{"--partitions", fewPartitions}, m.restore, m.repair)
-}
-
-// jobs runs all jobs, with the keys of the cluster as their sessions.
-func (m *moves) jobs() error {
-	l := m.load
-	l.ops = jobNames()
-	return l.runJobs(m.dynamo, manyCallers, bench.DefaultPrefix, func(f figures) { m.results.add("job "+f.Op, "", f.Servers, "%s", describeRate(f)) })
 }
 
 // withCluster is withNodes for nodes with these flags.
@@ -103,9 +93,9 @@ func (m *moves) operate(n *procs.Node, args ...string) error {
 }
 
 // addRate adds the row of a step that has moved a share of a node's data since began.
-func (m *moves) addRate(row, goal string, share float64, began time.Time) {
+func (m *moves) addRate(row string, share float64, began time.Time) {
 	rate := share * m.bytes / time.Since(began).Seconds()
-	m.results.add(row, goal, 1/rate, "%.1f MB/s, %.3f × cp", rate/1e6, rate/m.cp)
+	m.results.add(row, 1/rate, "%.1f MB/s, %.3f × cp", rate/1e6, rate/m.cp)
 }
 
 func (m *moves) dataOf(id string) string { return filepath.Join(m.dynamo.dir, id) }
@@ -158,7 +148,7 @@ func (m *moves) copyDirectory() error {
 		return err
 	}
 	m.cp = m.bytes / time.Since(began).Seconds()
-	m.results.add("synced cp of a node's directory", "", 1/m.cp, "%.2f GB at %.0f MB/s", m.bytes/1e9, m.cp/1e6)
+	m.results.add("synced cp of a node's directory", 1/m.cp, "%.2f GB at %.0f MB/s", m.bytes/1e9, m.cp/1e6)
 	if err := os.RemoveAll(copyOf(dir)); err != nil {
 		return err
 	}
@@ -167,7 +157,7 @@ func (m *moves) copyDirectory() error {
 		return err
 	}
 	start := time.Since(began).Seconds()
-	m.results.add("stop and start", "the same at all sizes", stop+start, "%.1f and %.1f s", stop, start)
+	m.results.add("stop and start", stop+start, "%.1f and %.1f s", stop, start)
 	return nil
 }
 
@@ -209,7 +199,7 @@ func (m *moves) crash() error {
 		return err
 	}
 	took := time.Since(began).Seconds()
-	m.results.add("hash trees after a crash", "10 s at all sizes", took, "%.1f s", took)
+	m.results.add("hash trees after a crash", took, "%.1f s", took)
 	return nil
 }
 
@@ -221,7 +211,7 @@ func hasTrees(s *nodestatus.Status) bool {
 func (m *moves) refill() error {
 	began, err := m.replaceDisk()
 	if err == nil {
-		m.addRate("refill of an empty disk", moveGoal, 1, began)
+		m.addRate("refill of an empty disk", 1, began)
 	}
 	return err
 }
@@ -271,7 +261,7 @@ func (m *moves) joinAndLeave() error {
 	if err := m.operate(m.cluster[0], "layout", "--wait", "--nodes", "4"); err != nil {
 		return err
 	}
-	m.addRate("join", moveGoal, share, began)
+	m.addRate("join", share, began)
 	if err := settle(m.dynamo); err != nil {
 		return err
 	}
@@ -279,7 +269,7 @@ func (m *moves) joinAndLeave() error {
 	if err := m.operate(m.cluster[0], "leave", n.ID, "--wait"); err != nil {
 		return err
 	}
-	m.addRate("leave", moveGoal, share, began)
+	m.addRate("leave", share, began)
 	return m.discard(n)
 }
 
@@ -299,7 +289,7 @@ func (m *moves) replace() error {
 	if err := m.operate(n, "replace", old.ID, n.ID, "--wait"); err != nil {
 		return err
 	}
-	m.addRate("replace", moveGoal, 1, began)
+	m.addRate("replace", 1, began)
 	return m.discard(old)
 }
 
@@ -308,7 +298,7 @@ func (m *moves) backUp() error {
 	if err := m.operate(m.cluster[0], "backup", m.backup); err != nil {
 		return err
 	}
-	m.addRate("backup", "", 1, began)
+	m.addRate("backup", 1, began)
 	return nil
 }
 
@@ -317,7 +307,7 @@ func (m *moves) restore() error {
 	if err := m.operate(m.cluster[0], "restore", m.backup); err != nil {
 		return err
 	}
-	m.addRate("restore", "0.12 × cp", 1, began)
+	m.addRate("restore", 1, began)
 	return os.Remove(m.backup)
 }
 
@@ -356,7 +346,7 @@ func (m *moves) repair() error {
 	if after-repaired < keys {
 		return fmt.Errorf("anti-entropy has repaired only %d of %d keys", after-repaired, keys)
 	}
-	m.results.add("repair of 0.1 % of the keys", "reads at most 20 ×", most, "reads %.0f × what differs", most)
+	m.results.add("repair of 0.1 % of the keys", most, "reads %.0f × what differs", most)
 	return nil
 }
 

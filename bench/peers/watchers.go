@@ -112,7 +112,7 @@ func (s *watching) grow(n int) error {
 	before, err := cpuSeconds(s.pids()...)
 	<-time.After(idle)
 	after, errAfter := cpuSeconds(s.pids()...)
-	s.results.add(fmt.Sprint(n, " idle watchers"), "", 0, "%.0f MiB more at the node, %.2f cores of all nodes", memoryMiB(pid)-memory, (after-before)/idle.Seconds())
+	s.results.add(fmt.Sprint(n, " idle watchers"), 0, "%.0f MiB more at the node, %.2f cores of all nodes", memoryMiB(pid)-memory, (after-before)/idle.Seconds())
 	var puts, delays []time.Duration
 	for i := 0; i < timedWrites && err == nil; i++ {
 		w, row, began := s.all[rand.IntN(n)], fmt.Sprint(n, "-", i), time.Now()
@@ -125,7 +125,7 @@ func (s *watching) grow(n int) error {
 		puts, delays = append(puts, answered.Sub(began)), append(delays, max(0, at.Sub(answered)))
 	}
 	for what, times := range map[string][]time.Duration{"a put": puts, "from its answer to the event": delays} {
-		s.results.add(fmt.Sprint(n, " watchers: ", what), "", 0, "p50 %v, p99 %v", percentile(times, .5), percentile(times, .99))
+		s.results.add(fmt.Sprint(n, " watchers: ", what), 0, "p50 %v, p99 %v", percentile(times, .5), percentile(times, .99))
 	}
 	return errors.Join(err, errAfter)
 }
@@ -158,7 +158,7 @@ func (s *watching) killNode() error {
 	}
 	written := time.Since(began)
 	last, err := s.awaitAll("killed")
-	s.results.add("their node is killed", "no gap", 0, "each had a new row after %.1f s, which took %.1f s to write; %d resets", last.Sub(began).Seconds(), written.Seconds(), s.resets()-resets)
+	s.results.add("their node is killed", 0, "each had a new row after %.1f s, which took %.1f s to write; %d resets", last.Sub(began).Seconds(), written.Seconds(), s.resets()-resets)
 	return err
 }
 
@@ -198,7 +198,7 @@ func (s *watching) cutDatacentres() error {
 			return err
 		}
 	}
-	s.results.add("datacentres are cut for a minute", "no gap", 0, "both sides had all %d rows %.1f s after it; %d resets", len(rows), time.Since(healed).Seconds(), s.resets()-2)
+	s.results.add("datacentres are cut for a minute", 0, "both sides had all %d rows %.1f s after it; %d resets", len(rows), time.Since(healed).Seconds(), s.resets()-2)
 	return nil
 }
 
@@ -220,5 +220,5 @@ func (c *command) measureWatchers() error {
 	err := errors.Join(with(&dynamo{engine: "pebble"}, func(s *watching) error {
 		return errors.Join(s.grow(fewWatchers), s.grow(max(c.watchers, fewWatchers)), s.killNode())
 	}), with(divided, (*watching).cutDatacentres))
-	return errors.Join(err, r.print())
+	return errors.Join(err, printReadings(r))
 }
