@@ -269,7 +269,7 @@ peers: build ## compare the store with others, in 15 minutes; sessions, rate lim
 	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
 
 .PHONY: volume
-volume: ## measure nodes with 1 GB and 10 GB of JSON sessions each, beside Cassandra and cp, in 100 minutes: make volume VOLUME=100000 for 0.1 GB
+volume: ## measure nodes with 1 GB and 10 GB of JSON sessions each, beside Cassandra and cp, in 75 minutes: make volume VOLUME=100000 for 0.1 GB
 	@$(MAKE) --no-print-directory peers PEERS='-volume $(VOLUME) -warm 20 -seconds 20 $(PEERS)'
 
 .PHONY: cover

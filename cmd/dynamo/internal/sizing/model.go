@@ -15,11 +15,11 @@ const (
 	recordOverhead = 70
 	// rowOverhead is what the index takes for a row, beside its name and sort key, which it has twice at most.
 	rowOverhead = 32
-	// rowPut is the CPU time for the put of a row, relative to that of a key (docs/performance.md).
+	// rowPut is the CPU time for the put of a new row, relative to that of a key (docs/performance.md).
 	rowPut = 1.4
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
-	// refillRate is about the bytes a second with which an empty disk is refilled (docs/performance.md).
+	// refillRate is the bytes a second with which an empty disk is refilled. It is a fifth below the rate in docs/performance.md.
 	refillRate = 40e6
 	// usableShare is the share of a disk that can be used before a node warns, by default.
 	usableShare = 0.85
