@@ -15,7 +15,7 @@ const (
 	recordOverhead = 70
 	// rowOverhead is what the index takes for a row, beside its name and sort key, which it has twice at most.
 	rowOverhead = 32
-	// rowPut is the CPU time for the put of a new row, relative to that of a key (docs/performance.md).
+	// rowPut is the CPU time for the put of a row, relative to that of a key. It is the mean of the figures in docs/performance.md.
 	rowPut = 1.4
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
