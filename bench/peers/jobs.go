@@ -63,7 +63,7 @@ func (c *command) measureJobs() error {
 		return c.measureEntries()
 	}
 	parts, errParts := choose("parts", c.parts, partRates, partCosts, partRefill)
-	names, errStores := choose("stores", c.stores, thisTree, jobsPeer)
+	names, errStores := c.chooseJobStores()
 	ops, errOps := choose("op", c.ops, jobNames()...)
 	if err := errors.Join(refuseFlags("-jobs", "size"), errParts, errStores, errOps, c.applyJobDefaults()); err != nil {
 		return err
@@ -81,6 +81,15 @@ func (c *command) measureJobs() error {
 		return nil
 	}
 	return c.measureManySessions(parts)
+}
+
+// chooseJobStores returns the stores that -jobs measures. It fails if it needs the program of this tree, and that is missing.
+func (c *command) chooseJobStores() ([]string, error) {
+	names, err := choose("stores", c.stores, thisTree, jobsPeer)
+	if c.inTurns == "" && slices.Contains(names, thisTree) {
+		err = new(dynamo).installed()
+	}
+	return names, err
 }
 
 // choose returns those of the allowed names that the list of a flag has, or all if the flag is not given.

@@ -65,7 +65,7 @@ type largeStore interface {
 
 // measureEntries measures partLarge and prints its table. After an error it prints what it has.
 func (c *command) measureEntries() error {
-	names, errStores := choose("stores", c.stores, thisTree, jobsPeer)
+	names, errStores := c.chooseJobStores()
 	sizes, errFlags := c.applyLargeFlags()
 	if err := errors.Join(errStores, errFlags); err != nil {
 		return err

@@ -29,9 +29,6 @@ type manySessions struct {
 
 // measureManySessions measures the costs and the refills, and prints a table for each round. After an error it prints what it has.
 func (c *command) measureManySessions(parts []string) error {
-	if err := new(dynamo).installed(); err != nil {
-		return err
-	}
 	save, err := bench.ParseJob("save")
 	l, count := c.load, 1
 	l.keys, l.phase = c.manyKeys, 2*c.phase // compactions come at longer intervals

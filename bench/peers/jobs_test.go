@@ -5,6 +5,13 @@ import (
 	"testing"
 )
 
+func TestJobsFailWithoutTheProgram(t *testing.T) {
+	t.Setenv("DYNAMO", "")
+	if _, err := new(command).chooseJobStores(); err == nil || !strings.Contains(err.Error(), "DYNAMO") {
+		t.Errorf("the error is %v, want one that names DYNAMO", err)
+	}
+}
+
 func TestJobsTableAveragesTheJobsThatWriteInEachSetup(t *testing.T) {
 	all := rounds{}
 	for op, ours := range map[string]float64{"set": 900, "login": 200, "counter": 800} {
