@@ -73,7 +73,7 @@ func (m *manySessions) addCost(name string) error {
 	}
 	f, err := m.measureJob(m.dynamo, job, manyCallers)
 	if err == nil {
-		m.results.add(name, f.Servers, "%s", describeRate(f))
+		m.results.addRequests(name, f)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (m *manySessions) refillAfterBurst() error {
 		return err
 	}
 	m.burstEnd = time.Now()
-	m.results.add("burst of saves", burst.Servers, "%s", describeRate(burst))
+	m.results.addRequests("burst of saves", burst)
 	if m.besideRate == 0 {
 		m.besideRate = max(1, besideShare*burst.Rate)
 	}

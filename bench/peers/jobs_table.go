@@ -44,7 +44,7 @@ func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
 			continue
 		}
 		write(name, row)
-		if name != goPut && name != "set" && name != "get" {
+		if name != goPut && name != "set" && name != "get" { // the mean has only the writes of applications
 			writing = append(writing, row)
 		}
 	}

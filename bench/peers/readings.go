@@ -27,6 +27,9 @@ func (r *readings) add(row string, cost float64, format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%s: %s: %s\n", r.name, row, text)
 }
 
+// addRequests adds the rate and the CPU time of requests.
+func (r *readings) addRequests(row string, f figures) { r.add(row, f.Servers, "%s", describeRate(f)) }
+
 // find returns the result of a row. It is empty if the run has failed before this row.
 func (r *readings) find(row string) reading {
 	i := slices.IndexFunc(r.all, func(x reading) bool { return x.row == row })
@@ -41,7 +44,7 @@ func printReadings(columns ...*readings) error {
 	return err
 }
 
-// readingsTable returns a Markdown table with a column for each readings. If there are several, a further column
+// readingsTable returns a Markdown table with a column for each run. If there are several, a further column
 // compares the costs of the last and the first.
 func readingsTable(columns []*readings) string {
 	if len(columns) == 0 {
@@ -62,12 +65,8 @@ func readingsTable(columns []*readings) string {
 			last = c.find(first.row)
 			cells = append(cells, last.text)
 		}
-		switch {
-		case len(columns) == 1:
-		case first.cost > 0 && last.cost > 0:
-			cells = append(cells, fmt.Sprintf("%.2f ×", last.cost/first.cost))
-		default:
-			cells = append(cells, "")
+		if len(columns) > 1 {
+			cells = append(cells, cell("%.2f ×", last.cost/first.cost))
 		}
 		fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | "))
 	}

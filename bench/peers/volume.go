@@ -135,6 +135,6 @@ func describeRate(f figures) string {
 func (l load) measureLargeValues() error {
 	l.size, l.keys, l.callers, l.ops = largeValue, largeKeys, []int{largeCallers}, []string{"put", "get"}
 	r := &readings{name: "256 KiB"}
-	err := l.measure(volumeStore, func(f figures) { r.add(f.Op, f.Servers, "%s", describeRate(f)) })
+	err := l.measure(volumeStore, func(f figures) { r.addRequests(f.Op, f) })
 	return errors.Join(err, printReadings(r))
 }
