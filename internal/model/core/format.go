@@ -60,6 +60,9 @@ const (
 	// FormatSummaries adds the summaries and excerpts of large sets and maps, and stored records that end with changes.
 	FormatSummaries Format = 18
 
+	// FormatLines adds lines of decisions.
+	FormatLines Format = 19
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatSummaries
+	FormatNewest = FormatLines
 )
