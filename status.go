@@ -27,6 +27,11 @@ type Status struct {
 	// RemovedBy is a member that has removed this node by force, or empty. They belong to two
 	// clusters now.
 	RemovedBy string
+	// VotersLost means that all voters which this node knows have lost their disks. Nothing is decided until the node reaches
+	// further members, or an operator accepts the loss.
+	VotersLost bool
+	// OtherLine has the nodes that follow another line of decisions since a loss was accepted. They are a second cluster.
+	OtherLine []string
 	// NotJoined names an address of Config.Seeds that is in another cluster or has other TLS settings, and says why this
 	// node does not join that cluster and what to do. It is empty if there is no such address.
 	NotJoined string
@@ -268,7 +273,7 @@ func statusOf(st core.ClusterStatus) Status {
 			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
-		Unverified: s.Unverified, Untrusted: s.Untrusted,
+		Unverified: s.Unverified, Untrusted: s.Untrusted, VotersLost: s.VotersLost, OtherLine: s.OtherLine,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
 		Replication: replicationOf(s.Replication), Drain: drainOf(s.Drain),
 		Hints: Hints{

@@ -96,6 +96,14 @@ groups:
         annotations:
           summary: "The refill of {{ $labels.instance }} waits for {{ $labels.peer }}, which does not answer."
           runbook_url: docs/runbook.md#dynamorefillwaits
+      - alert: DynamoVotersLost
+        expr: >-
+          dynamo_voters_lost == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "All voters that {{ $labels.instance }} knows have lost their disks."
+          runbook_url: docs/runbook.md#dynamovoterslost
       - alert: DynamoPartitionsIncomplete
         expr: >-
           increase(dynamo_incomplete_partitions_total[1h]) > 0

@@ -317,6 +317,14 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"DynamoRefill.*"})', eval_time: 15m, exp_samples: []}
 
+  - name: lost voters fire until the loss is accepted
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_voters_lost{instance="n1"}', values: "0x4 1x9 0x9"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DynamoVotersLost",alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: "{}", value: 1}]}
+      - {expr: 'count(ALERTS{alertname="DynamoVotersLost"})', eval_time: 20m, exp_samples: []}
+
   - name: kept tables fire until they are salvaged
     interval: 1m
     input_series:

@@ -158,3 +158,41 @@ func TestRefillWaitsForDeadOwner(t *testing.T) {
 		t.Errorf("after the removal, the status is\n%s", out)
 	}
 }
+
+// TestLossOfAllVoters restarts the only voter with an empty disk beside a spare node. It checks what an operator sees, and
+// follows the advice.
+func TestLossOfAllVoters(t *testing.T) {
+	t.Parallel()
+	n1 := startNodes(t, 1, "--engine", "memory")[0]
+	spare := startNode(t, "spare", []*process{n1}, "--spare")
+	untilRarely(t, "the spare to join", func() error {
+		out := n1.run("", "dynamo status")
+		return unless(strings.Contains(out, "spare"), "%s", out)
+	})
+	spare.run("", "dynamo put lock ann --guarded")
+	n1.kill()
+	n1.Args = append(n1.Args, "--join", spare.Addr)
+	n1.restart()
+	n1.awaitMetric("dynamo_voters_lost", 1)
+	awaitStatus := func(method, path string, want int) {
+		t.Helper()
+		untilRarely(t, method+" "+path, func() error {
+			a, err := n1.do(method, path, nil)
+			return errors.Join(err, unless(a.Status == want, "%d %s", a.Status, a.Body))
+		})
+	}
+	awaitStatus(http.MethodGet, "/health", http.StatusOK)
+	n1.run("", "dynamo put cart milk && dynamo get cart && ! dynamo get cart --quorum strict")
+	if out := n1.run("", "dynamo status"); !strings.Contains(out, "first start or reconnect the other members") {
+		t.Errorf("the status is\n%s", out)
+	}
+	untilRarely(t, "the warning", func() error {
+		out := n1.run("", "! dynamo layout accept-loss 2>&1")
+		return unless(strings.Contains(out, "creates a second cluster"), "%s", out)
+	})
+
+	n1.run("", "dynamo layout accept-loss --force && dynamo layout --wait")
+	awaitStatus(http.MethodGet, "/health?filled=true", http.StatusOK)
+	spare.awaitMetric("dynamo_voters_lost", 0)
+	n1.run("", "dynamo get cart --quorum strict && dynamo put lock bob --guarded")
+}

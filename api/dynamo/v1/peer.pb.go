@@ -6217,6 +6217,9 @@ type GossipState struct {
 	// decisions in the encoding of package decision. It is empty if the receiver is known to have them.
 	Decided   uint64 `protobuf:"varint,17,opt,name=decided,proto3" json:"decided,omitempty"`
 	Decisions []byte `protobuf:"bytes,18,opt,name=decisions,proto3" json:"decisions,omitempty"`
+	// Line is the line of the sender's newest decision, in the encoding of package decision. It is empty for the line
+	// with which the cluster was formed. Format 19.
+	Line []byte `protobuf:"bytes,26,opt,name=line,proto3" json:"line,omitempty"`
 	// Expect is the number of nodes that form a cluster together, in a message of a node that has no
 	// cluster and was started so. The members are then other such nodes.
 	Expect uint32 `protobuf:"varint,19,opt,name=expect,proto3" json:"expect,omitempty"`
@@ -6369,6 +6372,13 @@ func (x *GossipState) GetDecisions() []byte {
 	return nil
 }
 
+func (x *GossipState) GetLine() []byte {
+	if x != nil {
+		return x.Line
+	}
+	return nil
+}
+
 func (x *GossipState) GetExpect() uint32 {
 	if x != nil {
 		return x.Expect
@@ -6413,7 +6423,9 @@ type SiteVersion struct {
 	Digest uint64 `protobuf:"fixed64,3,opt,name=digest,proto3" json:"digest,omitempty"`
 	Phase  Phase  `protobuf:"varint,4,opt,name=phase,proto3,enum=dynamo.v1.Phase" json:"phase,omitempty"`
 	// The number of the newest decision.
-	Decided       uint64 `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`
+	Decided uint64 `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`
+	// The line of that decision, as in GossipState.
+	Line          []byte `protobuf:"bytes,6,opt,name=line,proto3" json:"line,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6481,6 +6493,13 @@ func (x *SiteVersion) GetDecided() uint64 {
 		return x.Decided
 	}
 	return 0
+}
+
+func (x *SiteVersion) GetLine() []byte {
+	if x != nil {
+		return x.Line
+	}
+	return nil
 }
 
 // Bucket is what a digest says of the members whose IDs' hashes begin with the
@@ -7641,7 +7660,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +
-	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xf0\x04\n" +
+	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\x84\x05\n" +
 	"\vGossipState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.dynamo.v1.MemberR\amembers\x12\x18\n" +
@@ -7660,18 +7679,20 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bversions\x18\a \x03(\v2\x18.dynamo.v1.RecordVersionR\bversions\x12\x14\n" +
 	"\x05wants\x18\b \x03(\x06R\x05wants\x12\x18\n" +
 	"\adecided\x18\x11 \x01(\x04R\adecided\x12\x1c\n" +
-	"\tdecisions\x18\x12 \x01(\fR\tdecisions\x12\x16\n" +
+	"\tdecisions\x18\x12 \x01(\fR\tdecisions\x12\x12\n" +
+	"\x04line\x18\x1a \x01(\fR\x04line\x12\x16\n" +
 	"\x06expect\x18\x13 \x01(\rR\x06expect\x12\x18\n" +
 	"\arefusal\x18\x14 \x01(\tR\arefusal\x12\x12\n" +
 	"\x04wall\x18\x15 \x01(\x10R\x04wall\x12\x12\n" +
 	"\x04site\x18\x16 \x01(\tR\x04site\x12,\n" +
-	"\x05sites\x18\x17 \x03(\v2\x16.dynamo.v1.SiteVersionR\x05sites\"\x93\x01\n" +
+	"\x05sites\x18\x17 \x03(\v2\x16.dynamo.v1.SiteVersionR\x05sites\"\xa7\x01\n" +
 	"\vSiteVersion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\x06R\x06digest\x12&\n" +
 	"\x05phase\x18\x04 \x01(\x0e2\x10.dynamo.v1.PhaseR\x05phase\x12\x18\n" +
-	"\adecided\x18\x05 \x01(\x04R\adecided\"d\n" +
+	"\adecided\x18\x05 \x01(\x04R\adecided\x12\x12\n" +
+	"\x04line\x18\x06 \x01(\fR\x04line\"d\n" +
 	"\x06Bucket\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\x06R\x03who\x12\x12\n" +

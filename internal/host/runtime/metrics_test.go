@@ -828,6 +828,7 @@ func excuses() map[string]string {
 		"dynamo_guarded_partitions_lost":             "nodestatus.TestGuardedKeys, and the script guarded of cmd/dynamo",
 		"dynamo_guarded_copies_lacking":              "guarded.TestOwnerCatchesUp and nodestatus.TestGuardedNotes",
 		"dynamo_salvage_needed":                      "needs damaged tables; TestLastCopyInKeptTables in test/library checks it",
+		"dynamo_voters_lost":                         "TestLossOfAllVoters in test/cluster",
 		"dynamo_refill_waiting{peer=}":               "always 0; refill checks the series with a peer",
 		"dynamo_range_skipped_rows_total":            "library.TestRangeOverTombstones",
 		"dynamo_hash_trees_building":                 "replica.TestTreesAreSavedAndLoaded; here trees are built at once",

@@ -202,6 +202,7 @@ func (r *Runtime) publish() {
 	if status.NotJoined != "" && status.NotJoined != before.NotJoined {
 		r.logger.Warn("this node does not join the cluster of a seed", "reason", status.NotJoined)
 	}
+	r.logVoters(before, &status)
 	r.logSpace(before.Space, status.Space)
 	if status.Trees.Wrong > before.Trees.Wrong {
 		r.logger.Error("a hash tree or an index of rows did not match the stored records; the node repairs it; check the disk")
@@ -211,6 +212,16 @@ func (r *Runtime) publish() {
 			"lost_data", status.Alarms.LostData, "conflicts", status.Alarms.Conflicts)
 	}
 	r.announceStatus()
+}
+
+// logVoters logs when this node has lost its voters, or has found a second cluster.
+func (r *Runtime) logVoters(before, after *core.ClusterStatus) {
+	if after.VotersLost && !before.VotersLost {
+		r.logger.Warn("all voters that this node knows have lost their disks; it waits for further members, or for dynamo layout accept-loss")
+	}
+	if len(after.OtherLine) > len(before.OtherLine) {
+		r.logger.Error("some nodes follow another line of decisions, so there are two clusters", "nodes", after.OtherLine)
+	}
 }
 
 // announceStatus wakes those who wait for a change of the status.

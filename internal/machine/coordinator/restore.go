@@ -34,7 +34,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 	case code != core.CodeOK:
 	case len(c.view.Layouts.Live) > 1 || len(c.view.OtherDatacentres) > 0:
 		code = core.CodeUnsupported
-	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
+	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }), r.lacksConfirmedOwners():
 		code = core.CodeQuorum
 	default:
 		code = t.mint(now)

@@ -135,6 +135,10 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	if s.kept && !bug.On(bug.SearchBesideKept) {
 		s.complete = false
 	}
+	if r.c.view.VotersLost {
+		// This node may know only the members of an outdated layout, and the version may be at the others.
+		s.complete = false
+	}
 	last := lastQuestion()
 	switch {
 	case s.complete && s.question >= last && !bug.On(bug.SeekForgotten):

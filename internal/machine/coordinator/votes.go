@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -54,6 +55,15 @@ func (r *request) layouts() []*ring.Layout {
 		}
 	}
 	return all
+}
+
+// lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it. They have forgotten
+// the later layouts, so none of them would refuse an outdated one, and a strict read of the real owners would miss the write.
+func (r *request) lacksConfirmedOwners() bool {
+	if bug.On(bug.WriteWithoutVoters) {
+		return false
+	}
+	return r.c.view.VotersLost && !r.rule.Sloppy && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

@@ -58,6 +58,8 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 		return finishWith(core.NotExecuted(core.CodeTimeout))
 	case !r.mayFit():
 		return finishWith(core.NotExecuted(core.CodeStorageFull))
+	case r.lacksConfirmedOwners():
+		return finishWith(r.withoutVotes(core.CodeQuorum))
 	case r.standsIn && (r.c.view.Leaving || !r.c.holds(r.partition)): // since it has begun to read for a delete
 		return finishWith(r.withoutVotes(core.CodeQuorum))
 	}

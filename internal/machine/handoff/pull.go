@@ -41,7 +41,7 @@ type pull struct {
 	from      *ring.Layout // whose owners have the partition
 	gain      ring.Name    // the next layout, if its change waits for this pull; otherwise zero
 	refill    bool         // this node answers reads for the partition, and is not filled
-	held      bool         // it has read all its sources once, and waits for kept records (kept.go)
+	held      bool         // it has read all its sources once, and waits for kept records (kept.go) or for the disk's admission
 	stage     stage
 	sources   []source // of the stage; the first one is asked
 	share     float64  // of the partition that was copied at least once, from 0 to 1

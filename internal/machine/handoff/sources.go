@@ -102,7 +102,7 @@ func (p *pull) addSource(n id.Node, kind sourceKind) {
 func (p *pull) advance() (complete bool) {
 	for p.firstNeeded() < 0 {
 		if p.stage == replicas {
-			held := p.mustHold()
+			held := p.mustHold() || p.awaitsAdmission()
 			if held && !p.held {
 				p.held, p.changed = true, true
 			}
@@ -111,6 +111,23 @@ func (p *pull) advance() (complete bool) {
 		p.beginStage(p.stage + 1)
 	}
 	return false
+}
+
+// awaitsAdmission reports whether a refill that has read all its sources must wait until the voters admit this disk.
+//
+// Without enough filled sources, either the data is lost or the layout is outdated: the disk may have joined through a member
+// that has not heard of the present owners. If it counted as filled then, strict reads would miss their keys.
+func (p *pull) awaitsAdmission() bool {
+	if bug.On(bug.FillUnadmitted) {
+		return false
+	}
+	if !p.refill || !p.view.Unadmitted || p.hasEnoughFilled() {
+		return false
+	}
+	// A datacentre that has lost all its disks has no voters, and gets its data from another one. That is not enough if the layout
+	// has no other member: nobody has then confirmed that more than one disk is lost.
+	rebuildsDatacentre := p.countFilled(replicaOfOtherDatacentre) > 0 && len(p.from.Members()) > 1
+	return !rebuildsDatacentre
 }
 
 // firstNeeded returns the index of the first source that the stage needs, or −1.

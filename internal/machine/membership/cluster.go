@@ -78,6 +78,7 @@ func (m *Machine) leaveForming(now core.Now, out *core.Out) {
 func (m *Machine) forgetCluster(now core.Now, remembers uint64) {
 	m.disk.StartEmpty(remembers)
 	m.planner.ForgetReports()
+	m.admission = admission{revision: m.admission.revision + 1}
 	m.guarding.Reset()
 	m.voting.Reset(now)
 	m.upkeep.Reset()

@@ -25,7 +25,8 @@
 //
 // The Machine puts the parts together. It passes each input to the parts that it concerns
 // (receive.go), and then lets all of them advance in a fixed order (finishStep). It changes
-// this node's cluster and datacentre, which concerns all parts (cluster.go). It writes what has
+// this node's cluster and datacentre, which concerns all parts (cluster.go). It takes the changes
+// of operators (change.go), and notes when a new disk is admitted (newdisk.go). It writes what has
 // changed (persist.go), and builds the view and the status (view.go).
 //
 // # Revisions

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/joining"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
-	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/revision"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
@@ -20,7 +19,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/upkeep"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
 
@@ -45,6 +43,7 @@ type Machine struct {
 
 	firstStamp core.Stamp // of the layouts that the disk had at the start
 	drain      drain
+	admission  admission
 
 	started bool
 	now     time.Duration // time of the latest step
@@ -82,7 +81,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	m.disk = diskage.New(diskage.Config{GossipInterval: cfg.GossipInterval, ForceServe: cfg.ForceServe, HasSetAside: cfg.HasSetAside},
 		s, m.roster, m.health, count)
 	m.gossip = gossip.New(cfg.GossipInterval, m.topology, m.health, m.roster, m.disk, m.rng, count)
-	m.planner = layouts.New(layouts.Config{Shards: cfg.Shards, R: cfg.R, LayoutDelay: cfg.LayoutDelay, LayoutAuto: cfg.LayoutAuto, Spare: cfg.Spare},
+	m.planner = layouts.New(layouts.Config{Shards: cfg.Shards, R: cfg.R, W: cfg.W, LayoutDelay: cfg.LayoutDelay, LayoutAuto: cfg.LayoutAuto, Spare: cfg.Spare},
 		s.Left, m.topology, m.health, m.roster, count)
 	m.voting = voting.New(s.Votes, m.topology, m.roster, m.gossip, m.rng, count)
 	m.guarding = guarding.New(s.Guard, m.topology, m.roster, m.disk)
@@ -136,6 +135,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 		m.upkeep.Advance(now)
 		m.voting.Advance(now, &m.upkeep.Wanted, out)
 	}
+	m.advanceAdmission()
 	m.joiner.FinishJoins(now, out)
 	m.disk.Advance(now, m.guarding.Newest.Guard != nil)
 	m.persist(now, out)
@@ -243,47 +243,6 @@ func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 func (m *Machine) Join(now core.Now, q *core.Request, out *core.Out) {
 	m.gossip.DetectStall(now)
 	m.joiner.Join(now, q, out)
-	m.finishStep(now, out)
-}
-
-// Change handles an operator's request to change the cluster. The reply comes when the change
-// is decided or refused.
-func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
-	m.gossip.DetectStall(now)
-	c := voting.Change{Request: q}
-	st := m.Status()
-	for _, n := range q.Change.Nodes {
-		if rec, ok := m.roster.Record(n); ok && (q.Change.Kind == core.RemoveNodes || q.Change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && q.Change.Force {
-			c.Lost = append(c.Lost, rec.Disk())
-		}
-	}
-	c.Apply = func(s decision.State) (decision.State, []string, string) {
-		if q.Change.Kind == core.AcceptLoss { // the next owners may not be decided yet
-			if next := m.guarding.Next(0); next != nil {
-				s = m.guarding.Change(next)(s)
-			}
-		}
-		return operator.Apply(&st, now.Wall, q.Change, s)
-	}
-	refuse := func(code core.Code, why string) {
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
-	}
-	switch {
-	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
-		refuse(core.CodeNotReady, "this node is in no cluster yet")
-	case m.topology.Forming():
-		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
-	case m.health.NonVoter() != "":
-		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
-	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatDatacentres:
-		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
-		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
-		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	default:
-		m.voting.Add(now, c, out)
-	}
 	m.finishStep(now, out)
 }
 

@@ -225,6 +225,10 @@ func operatorScenarios() []coretest.Scenario {
 		{Name: "remove-each-other", Bug: bug.DecideAlone, Run: removeEachOther},
 		{Name: "last-copy-warning", Bug: bug.WarnAtLastCopy, Run: lastCopyWarning},
 		{Name: "cancel-after-reads", Bug: bug.CancelMoved, Run: cancelAfterReads},
+		{Name: "outdated-member", Bug: bug.AdmitOwnDisk, Run: outdatedMember},
+		{Name: "two-lines", Bug: bug.MixLines, Run: twoLines},
+		{Name: "admit-while-copying", Bug: bug.AdmitOnlyStable, Run: admitWhileCopying},
+		{Name: "retire-two-owners", Bug: bug.RetireBesideNewDisk, Run: retireTwoOwners},
 	}
 }
 

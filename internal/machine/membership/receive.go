@@ -80,6 +80,11 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		state := m.gossip.OwnRecord(m.roster.Cluster)
 		state.DatacentreID, state.Decisions = m.topology.RemovalOf(&sender)
 		m.gossip.Reply(now, e, sender.Addr, state, out)
+	case m.topology.IsOfOtherLine(&sender, state):
+		m.refuseOtherLine(&sender, state)
+		if state.Format >= core.FormatLines { // the answer lets the sender report the second cluster too
+			m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.roster.Cluster), out)
+		}
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
 	default:
@@ -103,6 +108,8 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 		m.leaveForming(now, out)
 	case state.Cluster == 0:
 		m.joiner.HandleNoCluster(now, e, &sender, state, out)
+	case state.Cluster == m.roster.Cluster && m.topology.IsOfOtherLine(&sender, state):
+		m.refuseOtherLine(&sender, state)
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
 	case state.Cluster == m.roster.Cluster:
@@ -111,6 +118,15 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 		}
 	case m.joiner.HandleOtherCluster(now, e, &sender, state, wasForeign, out):
 		m.joinCluster(now, state)
+	}
+}
+
+// refuseOtherLine notes that a message comes from another line of decisions. This node takes nothing from it, and keeps its data.
+func (m *Machine) refuseOtherLine(sender *core.Member, state *core.GossipState) {
+	m.counters.Foreign++
+	m.topology.NoteOtherLine(sender.Disk())
+	if topology.Removes(&state.Decisions, &m.roster.Self) {
+		m.topology.NoteExpelled(sender.ID)
 	}
 }
 
@@ -133,6 +149,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	if !foreign {
 		t.NoteLayoutNumber(e.Stamp)
 	}
+	t.NoteSameLine(sender.Disk())
 	m.roster.Merge(now, &sender, state)
 	if own {
 		t.AdoptLayouts(state.Layouts)

@@ -321,7 +321,7 @@ func (p *player) join(d *datadriven.TestData) {
 
 func (p *player) change(d *datadriven.TestData) {
 	c := &core.Change{}
-	for k := core.LeaveNode; k <= core.CancelChange; k++ {
+	for k := core.LeaveNode; k <= core.AcceptLoss; k++ {
 		if k.String() == d.CmdArgs[1].Key {
 			c.Kind = k
 		}

@@ -19,16 +19,17 @@ func (m *Machine) View() *core.View {
 	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksDatacentre() {
 		return nil
 	}
-	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.drain.revision) {
+	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, t.Revision.OtherLine, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.admission.revision, m.drain.revision) {
 		return nil
 	}
 	v := &core.View{
 		Self: r.Self.ID, Cluster: r.Cluster, HomeID: t.HomeID, Layouts: t.Published, OtherDatacentres: t.OthersView(),
 		Format: m.health.Format(), Possible: m.health.PossibleFormat(), Agreed: t.Agreed(), Clock: m.health.Clock,
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
-		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedDatacentres) > 0 }),
+		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedDatacentres) > 0 || len(s.Line) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
+		Unadmitted: !m.admission.admitted, VotersLost: m.admission.votersLost,
 		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
 		Drain:      m.drain.durable,
 		Unverified: !m.disk.Verified, Untrusted: m.disk.Untrusted(),
@@ -85,6 +86,8 @@ func (m *Machine) Status() core.ClusterStatus {
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
 		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied,
 	}
+	s.VotersLost = m.voting.VotersLost()
+	s.OtherLine = m.topology.OtherLine()
 	s.Members = m.memberStatuses()
 	s.Unverified, s.Untrusted = !m.disk.Verified, m.disk.Untrusted()
 	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)

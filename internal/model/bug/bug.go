@@ -111,6 +111,8 @@ const (
 	// RetireAtOnce: writes leave the old layout before its owners have confirmed that they
 	// refuse reads.
 	RetireAtOnce Bug = "retire-at-once"
+	// RetireBesideNewDisk: writes leave the old layout while its owners could answer a read together with a new disk.
+	RetireBesideNewDisk Bug = "retire-beside-new-disk"
 	// SyncedByNumber: copies count for every layout with the same number.
 	SyncedByNumber Bug = "synced-by-number"
 	// SkipDeadOwner: a layout change ends without a dead member that owns or gains a moving partition.
@@ -167,6 +169,12 @@ const (
 	AcceptRemoved Bug = "accept-removed"
 	// KeepEarlierVoter: a removed node stays a voter with an earlier disk.
 	KeepEarlierVoter Bug = "keep-earlier-voter"
+	// AdmitOwnDisk: new disks vote without an operator if all known voters have lost their disks.
+	AdmitOwnDisk Bug = "admit-own-disk"
+	// AdmitOnlyStable: the voters admit no disk during a layout change.
+	AdmitOnlyStable Bug = "admit-only-stable"
+	// MixLines: nodes take all decisions with higher numbers, whatever they descend from.
+	MixLines Bug = "mix-lines"
 	// KeepEarlierDisk: a node that has missed a removal keeps its record of another disk of the removed node.
 	KeepEarlierDisk Bug = "keep-earlier-disk"
 	// AcceptEarlierDisk: a node takes the record of a removed node from a sender that has missed the removal.
@@ -409,6 +417,10 @@ const (
 	ReadEmptySite Bug = "read-empty-site"
 	// SkipNextOwners: a new disk without enough filled sources leaves out the owners in the next layout.
 	SkipNextOwners Bug = "skip-next-owners"
+	// FillUnadmitted: a refill without enough filled sources ends before the voters have admitted the disk.
+	FillUnadmitted Bug = "fill-unadmitted"
+	// WriteWithoutVoters: a new disk coordinates strict writes although no voter can confirm its layout.
+	WriteWithoutVoters Bug = "write-without-voters"
 	// SkipHints: a pull leaves out the hints of the members.
 	SkipHints Bug = "skip-hints"
 	// SkipDeadHints: a new disk does not wait for the hints of members that are dead.

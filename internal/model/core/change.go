@@ -50,7 +50,7 @@ const (
 	SetReplicas
 	// CancelChange cancels the current layout change, and keeps nodes that are leaving. During a drain it cancels only that.
 	CancelChange
-	// AcceptLoss lets the guarded keys of partitions that have lost too many disks go on with what is left. It needs Force.
+	// AcceptLoss goes on with what is left, after all voters or too many owners of guarded keys have lost their disks. It needs Force.
 	AcceptLoss
 	// SetFallbacks limits the fallbacks of each partition in this node's datacentre.
 	SetFallbacks

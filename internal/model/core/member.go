@@ -179,6 +179,8 @@ type GossipState struct {
 	// unless the sender knows that the receiver has them.
 	Decided   uint64
 	Decisions decision.State
+	// Line is the line of the decision with the number Decided.
+	Line decision.Line
 	// Expect is the number of nodes that form a cluster together; 0: the sender has a cluster,
 	// or was not started so. Members then has other such nodes.
 	Expect int
@@ -191,8 +193,9 @@ type GossipState struct {
 // DatacentreVersion says how much a node knows of a datacentre.
 type DatacentreVersion struct {
 	ID      string
-	Stamp   Stamp  // of its newest layouts
-	Decided uint64 // number of its newest decision
+	Stamp   Stamp         // of its newest layouts
+	Decided uint64        // number of its newest decision
+	Line    decision.Line // of that decision
 }
 
 // Digest summarizes the records that the sender has. The first bits of the hash of a member's
@@ -258,10 +261,10 @@ type View struct {
 	// Indexed is the incarnation of the first start since which every program that has used this
 	// node's disk keeps the due index.
 	Indexed uint64
-	// Removed has the instances that no longer belong to the cluster, sorted.
+	// Removed has the instances that no longer belong to the cluster, or follow another line of decisions, sorted.
 	Removed []uint64
-	// MembersOnly is set if a whole datacentre was removed. Nobody knows all of its disks, so shards serve only the disks of
-	// members (scenario removed-stranger).
+	// MembersOnly is set if a whole datacentre was removed, or a new line of decisions has begun. Nobody knows all disks of that
+	// datacentre or of the old line, so shards serve only the disks of members (scenario removed-stranger).
 	MembersOnly bool
 	// Gone has the members of the live layouts that were removed from the cluster.
 	Gone []id.Node
@@ -276,6 +279,11 @@ type View struct {
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
 	// are filled then.
 	Joined bool
+	// Unadmitted is set until the voters have admitted this disk, and it has their layouts. Until then its layouts may be
+	// those of a member that has been away for long.
+	Unadmitted bool
+	// VotersLost is set if all voters that this node knows have lost their disks.
+	VotersLost bool
 	// Kept describes the discarded records that this node keeps.
 	Kept Kept
 	// Disks is the DisksDigest of the members, and Compared that of this node's record.
@@ -385,6 +393,10 @@ type ClusterStatus struct {
 	Guard *decision.Guard
 	// ExpelledBy is a member that has removed this node by force, because it was lost.
 	ExpelledBy id.Node
+	// VotersLost is as in View.
+	VotersLost bool
+	// OtherLine has the nodes that follow another line of decisions, and so are a second cluster, sorted.
+	OtherLine []id.Node
 	// Unverified and Untrusted are as in View.
 	Unverified bool
 	Untrusted  []id.Node

@@ -21,4 +21,8 @@
 // It needs the votes of all voters that remain, and so does each decision after most voters
 // have lost their disks. Nodes that were removed by force may still run, as another cluster.
 // The two sides refuse each other's messages for ever.
+//
+// If no voter is left, only an operator can decide. The node cannot know whether the voters have
+// made further decisions, so this decision begins a new Line. Nodes take only decisions that
+// descend from their own.
 package decision

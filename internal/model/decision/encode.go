@@ -29,6 +29,9 @@ const fallbacksVersion = 3
 // drainVersion begins a State with a Drain. Its number follows, and then one of the other versions.
 const drainVersion = 4
 
+// lineVersion begins a State whose Line is not empty. The line follows, and then one of the other versions.
+const lineVersion = 5
+
 const (
 	// MaxDatacentres is the number of datacentres that a datacentre can divide off, and of removed ones that are remembered.
 	MaxDatacentres = 64
@@ -41,6 +44,9 @@ var ErrInvalid = errors.New("invalid decisions")
 
 // AppendBinary appends the encoded state to b.
 func (s *State) AppendBinary(b []byte) []byte {
+	if len(s.Line) > 0 {
+		b = s.Line.AppendBinary(append(b, lineVersion))
+	}
 	if s.Drain != 0 {
 		b = appendNumbers(append(b, drainVersion), s.Drain)
 	}
@@ -192,12 +198,20 @@ func (d *decoder) name() ring.Name {
 	return ring.Name{Number: d.Uvarint(math.MaxUint64), Digest: d.Uvarint(math.MaxUint64)}
 }
 
-// drain reads State.Drain, if the encoding has it.
-func (d *decoder) drain() uint64 {
-	if d.Len() == 0 || d.Rest()[0] != drainVersion {
-		return 0
+// skipVersion reads the next byte if it is this format version, and reports whether it was.
+func (d *decoder) skipVersion(version byte) bool {
+	if d.Len() == 0 || d.Rest()[0] != version {
+		return false
 	}
 	d.Byte("format version")
+	return true
+}
+
+// drain reads State.Drain, if the encoding has it.
+func (d *decoder) drain() uint64 {
+	if !d.skipVersion(drainVersion) {
+		return 0
+	}
 	number := d.Uvarint(math.MaxUint64)
 	if number == 0 {
 		d.Failf("the number of the drain is 0")
@@ -207,19 +221,22 @@ func (d *decoder) drain() uint64 {
 
 // state reads a state, which is the last part of each encoding.
 func (d *decoder) state() State {
+	var line Line
+	if d.skipVersion(lineVersion) {
+		line = d.line()
+	}
 	drain := d.drain()
 	var fallbacks Fallbacks
-	if d.Len() > 0 && d.Rest()[0] == fallbacksVersion {
-		d.Byte("format version")
+	if d.skipVersion(fallbacksVersion) {
 		fallbacks = Fallbacks{Limit: int(d.Uvarint(ring.MaxFallbacks)), EverLimited: true}
 	}
 	var guard *Guard
-	if d.Len() > 0 && d.Rest()[0] == guardedVersion {
-		d.Byte("format version")
+	if d.skipVersion(guardedVersion) {
 		guard = d.guard()
 	}
 	d.version()
 	s := State{
+		Line:    line,
 		Guard:   guard,
 		Drain:   drain,
 		Number:  d.Uvarint(math.MaxUint64),

@@ -20,6 +20,7 @@ const MaxRemoved = 1024
 // means that nothing was decided yet, as in a cluster of an older release.
 type State struct {
 	Number  uint64    // number of decisions so far
+	Line    Line      // from which decisions these descend
 	Voters  []Disk    // who votes on the next decision, sorted by node
 	Leaving []Leaving // nodes that must not own partitions, sorted by node
 	Removed []Removal // disks whose messages are refused, the oldest first
@@ -312,13 +313,28 @@ func (s State) WithoutVoter(n id.Node) State {
 	return s
 }
 
+// IsVoter reports whether a disk votes on the next decision.
+func (s *State) IsVoter(d Disk) bool {
+	i, found := slices.BinarySearchFunc(s.Voters, d, compareNodes)
+	return found && s.Voters[i] == d
+}
+
+// WithNewDisk returns the state in which a node votes with this disk, if it has voted with another one.
+func (s State) WithNewDisk(d Disk) State {
+	if i, found := slices.BinarySearchFunc(s.Voters, d, compareNodes); found {
+		s.Voters = slices.Clone(s.Voters)
+		s.Voters[i] = d
+	}
+	return s
+}
+
 // Ordered reports whether an operator has decided something that nodes of older releases do
 // not know.
 func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas > 0 }
 
 // Equal reports whether both states are the same.
 func (s *State) Equal(o *State) bool {
-	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
+	return s.Number == o.Number && slices.Equal(s.Line, o.Line) && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
 		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home && s.Drain == o.Drain &&
 		slices.EqualFunc(s.Datacentres, o.Datacentres, func(a, b Datacentre) bool { return a.equal(&b) }) &&
 		slices.Equal(s.RemovedDatacentres, o.RemovedDatacentres) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&

@@ -55,6 +55,9 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 
 // canDecide reports whether the voters that are alive are enough for a decision that removes some nodes by force.
 func canDecide(st *core.ClusterStatus, forced []id.Node) bool {
+	if st.VotersLost && len(forced) == 0 {
+		return false
+	}
 	base := st.Decisions
 	if base.Number == 0 { // the cluster comes from an older release, and the members of its layout vote
 		for i := range st.Members {

@@ -108,6 +108,9 @@ func (c *census) writes(p Policy) (all []spare) {
 			all = append(all, members(l, c.stores, need))
 		}
 	}
+	if c.st.VotersLost && (p.Strict || p.Each) { // new disks refuse such writes
+		all = append(all, owners(c.st.Layouts.Reading(), c.filled, 1))
+	}
 	return all
 }
 

@@ -52,14 +52,20 @@ func (st *Status) Notes(now time.Time) []Note {
 	return n
 }
 
+// twoClusters says how to make one cluster of two.
+const twoClusters = "there are two clusters, and each may have writes that the other lacks; " +
+	"save both with 'dynamo backup', and choose one that keeps its disks; only then start each node of the other one " +
+	"with an empty data directory, and restore its backup"
+
 // addCluster adds the notes about members and layouts.
 func (n *noteList) addCluster(st *Status) {
 	t := &st.Transition
 	n.urgentWhen(!st.Serving && st.Drain == nil, "this node is not ready; it waits for %s", st.WaitsFor)
-	n.urgentWhen(st.RemovedBy != "",
-		"%s and others have removed this node with --force, so there are two clusters, and each may have writes that the other lacks; "+
-			"save both with 'dynamo backup', and choose one that keeps its disks; only then start each node of the other one "+
-			"with an empty data directory, and restore its backup", st.RemovedBy)
+	n.urgentWhen(st.RemovedBy != "", "%s and others have removed this node with --force, so %s", st.RemovedBy, twoClusters)
+	n.urgentWhen(st.RemovedBy == "" && len(st.OtherLine) > 0, "this node and %s have different decisions since a loss was accepted, so %s",
+		strings.Join(st.OtherLine, ", "), twoClusters)
+	n.urgentWhen(st.VotersLost, "all voters that this node knows have lost their disks, but it may not know all members; "+
+		"first start or reconnect the other members, and name one of them in --join; only if none is missing, use 'dynamo layout accept-loss'")
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
 	n.when(st.UnderReplicated, "under-replicated: fewer than %s", plural(st.Layout.Replicas, "node"))
 	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))

@@ -28,6 +28,11 @@ type Status struct {
 	Advice       Advice        `json:"advice,omitzero"`
 	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
+	// VotersLost means that all voters which this node knows have lost their disks. Nothing is decided until the node reaches
+	// further members, or an operator accepts the loss.
+	VotersLost bool `json:"voters_lost,omitzero"`
+	// OtherLine has the nodes that follow another line of decisions since a loss was accepted. They are a second cluster.
+	OtherLine []string `json:"other_line,omitempty"`
 	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
 	NotJoined string `json:"not_joined,omitempty"`
 	// SetAside has the folders with data that this node has set aside. They may have the only copy of some writes.
@@ -242,6 +247,8 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.ShownPhase().String()},
 		NotJoined:         st.NotJoined,
 		RemovedBy:         string(st.ExpelledBy),
+		VotersLost:        st.VotersLost,
+		OtherLine:         namesOf(st.OtherLine),
 		Unverified:        st.Unverified,
 		Untrusted:         namesOf(st.Untrusted),
 		UnderReplicated:   st.UnderReplicated,

@@ -577,8 +577,8 @@ paths:
     post:
       operationId: acceptLoss
       tags: [cluster]
-      summary: Let guarded keys go on after too many disks were lost
-      description: Acknowledged writes may be lost, so it needs `force`.
+      summary: Go on with what is left after too many disks were lost
+      description: It concerns guarded keys, and the loss of all voters. Acknowledged writes may be lost, so it needs `force`.
       parameters: [force, *change]
       responses: *changed
 

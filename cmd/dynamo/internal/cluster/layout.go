@@ -216,11 +216,15 @@ func newLayoutAcceptLoss() *cobra.Command {
 	var o operation
 	cmd := &cobra.Command{
 		Use:   "accept-loss",
-		Short: "Let guarded keys go on after too many disks were lost",
+		Short: "Go on with what is left after too many disks were lost",
 		Long: `If a partition has lost too many disks, such as two of three, its guarded keys
 stay unavailable, because the latest changes may have been on these disks alone.
 This command lets them go on with what is left. A guarded key may then have an
 older value or be missing, so a lock can have two holders.
+
+If all voters have lost their disks, it also lets the new disks vote. First
+check that 'dynamo status' lists all members: if others run elsewhere, the
+command creates a second cluster.
 
 Without --force it only says what would be lost. Stop the holders of locks
 first, or wait until their locks have expired.`,
@@ -229,7 +233,7 @@ first, or wait until their locks have expired.`,
 		Args: cli.Arguments(0, 0),
 	}
 	o.Register(cmd, "print the answer of the node as JSON")
-	cmd.Flags().BoolVar(&o.force, "force", false, "accept that the latest changes of guarded keys may be lost")
+	cmd.Flags().BoolVar(&o.force, "force", false, "accept that the latest changes may be lost")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		const text = "'dynamo status' shows when all guarded keys are available"
 		return o.run(cmd, &change{path: layoutPath + "/accept-loss", query: url.Values{}, begun: text, done: text})

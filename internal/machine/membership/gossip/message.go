@@ -87,6 +87,11 @@ func (g *Gossip) sendState(now core.Now, e core.Envelope, state *core.GossipStat
 		e.Stamp = g.topology.Published.Stamp()
 	}
 	state.Format, state.Decided, state.Wall = g.health.OwnFormat(), g.topology.Decisions.Number, int64(now.Wall)
+	state.Line = g.topology.Decisions.Line
+	if hasOwnLayouts := len(state.Layouts.Live) > 0 && state.DatacentreID == g.topology.HomeID; hasOwnLayouts && len(state.Line) > 0 {
+		// A receiver that has not heard of the fork could otherwise pass these layouts on to members of the old line.
+		state.Decisions = g.topology.Decisions
+	}
 	state.DiskStamp, state.Remembers = g.disk.StampsFor(e.To)
 	state.Voted, state.Unverified = g.disk.VotedBy(e.To), !g.disk.Verified
 	out.Sends = g.appendMessage(out.Sends, now, e, state.Cluster)
@@ -112,6 +117,9 @@ func (g *Gossip) appendMessage(sends []core.Envelope, now core.Now, e core.Envel
 	e.From, e.Instance, e.Cluster, e.Deadline = self.ID, self.Instance, cluster, now.Mono+g.MessageTimeout()
 	return append(sends, e)
 }
+
+// OwnFormat returns the newest format that this node announces.
+func (g *Gossip) OwnFormat() core.Format { return g.health.OwnFormat() }
 
 // MessageTimeout is the time until a gossip message expires.
 func (g *Gossip) MessageTimeout() time.Duration {

@@ -28,7 +28,7 @@
 //     are dead (bystander.go).
 //   - PhaseMoved ends when N-R+1 old owners of each moving partition refuse reads by the old
 //     layout. N is the old layout's number of owners. R is the configured one, but at
-//     most N.
+//     most N-W+1, because the further answers to a read may come from new disks.
 //
 // Any other dead member of the new layout blocks the end of PhaseCopy. More than R-1 dead old owners of a
 // moving partition block the end of PhaseMoved. Both layouts stay live until the members return

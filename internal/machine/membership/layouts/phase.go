@@ -66,14 +66,13 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 }
 
 // readsRetired reports whether reads by the old layout can no longer succeed, because
-// fewer than R owners of each moving partition would answer them. Owners that were removed are not
+// too few owners of each moving partition would answer them. Owners that were removed are not
 // waited for. For the other partitions, reads by both layouts ask the same owners.
 func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
 	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherDatacentre(old) {
 		return true
 	}
-	n := old.OwnerCount()
-	need := n - old.ReadQuorum(pl.cfg.R) + 1
+	need := old.OwnerCount() - pl.filledAnswers(old) + 1
 	stamp := pl.topology.Layouts.Stamp()
 	gone := slices.ContainsFunc(old.Members(), func(member ring.Member) bool { return pl.roster.IsGone(member.ID, old) })
 	var refusing []id.Node // members that refuse such reads, sorted
@@ -98,6 +97,15 @@ func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
 		}
 	}
 	return true
+}
+
+// filledAnswers returns how many filled owners must answer a strict read by a layout. Only these can be relied on to refuse it:
+// the other answers may come from new disks, which have forgotten that their nodes refuse the layout.
+func (pl *Planner) filledAnswers(l *ring.Layout) int {
+	if bug.On(bug.RetireBesideNewDisk) {
+		return l.ReadQuorum(pl.cfg.R)
+	}
+	return min(l.ReadQuorum(pl.cfg.R), l.Overlap(pl.cfg.W))
 }
 
 // Blocking returns the suspected and dead members that the layout change waits

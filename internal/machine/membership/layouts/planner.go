@@ -16,7 +16,7 @@ import (
 
 // Config has the settings of a Planner, as in membership.Config.
 type Config struct {
-	Shards, R         int
+	Shards, R, W      int
 	LayoutDelay       time.Duration
 	LayoutAuto, Spare bool
 }
@@ -152,6 +152,14 @@ func (pl *Planner) isBehind(current *ring.Layout) bool {
 	d := &pl.topology.Decisions
 	return d.HasMovedPast(current.Name()) && !bug.On(bug.PlanBehind) && slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
 		return p.Record.HomeID == pl.topology.HomeID && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
+	})
+}
+
+// LacksLayouts reports whether a peer may have newer layouts, which this node will get by gossip.
+func (pl *Planner) LacksLayouts() bool {
+	own := pl.topology.Layouts
+	return pl.isBehind(own.Reading()) || slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
+		return p.Health.Status == core.Alive && own.Stamp().Older(p.Stamp)
 	})
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// acceptLoss lets the new owners of guarded keys copy whatever is left.
-func (a *applier) acceptLoss() {
+// acceptGuardedLoss lets the new owners of guarded keys copy whatever is left.
+func (a *applier) acceptGuardedLoss() {
 	g, lost := a.state.Guard, a.st.Guarded().Lost
 	self := a.st.Member(a.st.Self)
 	keeper := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Fill.Kept != core.KeptNone })

@@ -146,7 +146,7 @@ func (t *Topology) takeLayouts(dc *Datacentre, newer core.LayoutState) {
 func (t *Topology) Versions() (all []core.DatacentreVersion) {
 	for i := range t.Others {
 		dc := &t.Others[i]
-		all = append(all, core.DatacentreVersion{ID: dc.ID, Stamp: dc.Layouts.Stamp(), Decided: dc.Decisions.Number})
+		all = append(all, core.DatacentreVersion{ID: dc.ID, Stamp: dc.Layouts.Stamp(), Decided: dc.Decisions.Number, Line: dc.Decisions.Line})
 	}
 	return all
 }

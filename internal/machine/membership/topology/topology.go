@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
@@ -28,8 +29,9 @@ type Topology struct {
 	ExpelledBy id.Node
 	Revision   Revisions
 
-	unheard  []string // datacentres that existed when this node joined, and whose layouts it does not know yet
-	counters *core.GossipCounters
+	otherLine map[id.Node]uint64 // the instances of the nodes that have shown another line of decisions since the start
+	unheard   []string           // datacentres that existed when this node joined, and whose layouts it does not know yet
+	counters  *core.GossipCounters
 }
 
 // Revisions count the changes of a Topology.
@@ -39,11 +41,12 @@ type Revisions struct {
 	Decisions    uint64
 	Others       uint64 // any change of another datacentre
 	OtherLayouts uint64 // only new layouts of another datacentre
+	OtherLine    uint64 // which nodes follow another line of decisions
 }
 
 // New returns the topology that a store has. Without layouts the node is in no cluster.
 func New(own Datacentre, others []Datacentre, counters *core.GossipCounters) *Topology {
-	t := &Topology{Others: others, counters: counters}
+	t := &Topology{Others: others, otherLine: make(map[id.Node]uint64), counters: counters}
 	if len(own.Layouts.Live) > 0 {
 		t.Start(own)
 		t.Publish()
@@ -242,8 +245,9 @@ func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.Stat
 	return false, core.ErrRemoved
 }
 
-// RemovedInstances returns the disks that the decisions of any datacentre have removed, sorted.
-func (t *Topology) RemovedInstances() (all []uint64) {
+// RemovedInstances returns the disks that the decisions of any datacentre have removed, and those of another line, sorted.
+func (t *Topology) RemovedInstances() []uint64 {
+	all := slices.Collect(maps.Values(t.otherLine))
 	for _, s := range append([]Datacentre{{Decisions: t.Decisions}}, t.Others...) {
 		for _, r := range s.Decisions.Removed {
 			all = append(all, r.Instance)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -46,6 +47,7 @@ const (
 	completeValue        // a value was accepted, and its proposer has stopped
 	moveReads            // all members have copied the new layout, so its owners may answer reads
 	updateVoters         // the voters are not the members of the layout
+	admitDisk            // this node is a voter, but with a disk that it has lost
 	allowPlan            // this node has planned the next layout
 	removeFinished       // a node without partitions has stopped
 	foundDatacentre      // a datacentre has enough nodes for copies of its own
@@ -139,6 +141,8 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
 	case t.Layouts.Phase == core.PhaseDone && !d.HasMovedPast(newest.Name()) && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
 		return updateVoters, u.moveTo(newest)
+	case u.needsAdmission():
+		return admitDisk, func(s decision.State) decision.State { return s.WithNewDisk(u.roster.Self.Disk()) }
 	case u.planner.Proposed != nil:
 		return allowPlan, u.allow(u.planner.Proposed)
 	}
@@ -166,6 +170,16 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 		return endUpgrade, requireFormat(core.FormatNewest)
 	}
 	return nothing, nil
+}
+
+// needsAdmission reports whether this node is a voter with an earlier disk. It cannot wait until a layout change has ended and
+// all voters are updated, because the change may wait for its refill, and the refill for its admission.
+func (u *Upkeep) needsAdmission() bool {
+	if bug.On(bug.AdmitOnlyStable) {
+		return false
+	}
+	self := u.roster.Self.Disk()
+	return slices.ContainsFunc(u.topology.Decisions.Voters, func(voter decision.Disk) bool { return voter.Node == self.Node && voter != self })
 }
 
 // guardChange returns the change to the next guard, if one is needed.

@@ -87,42 +87,11 @@ func (v *Voting) propose(now core.Now, out *core.Out) {
 	if base.Number == 0 { // the cluster comes from an older release
 		base = base.WithVoters(v.roster.DisksOf(v.topology.Published.Newest()))
 	}
-	if replaced := v.replacedDisks(base.Voters); len(replaced) > 0 && len(replaced) == len(base.Voters) {
-		for i := range replaced { // nobody could ever vote again, so the new disks of these nodes do
-			rec, _ := v.roster.Record(replaced[i].Node)
-			replaced[i] = rec.Disk()
-		}
-		base = base.WithVoters(replaced)
-	}
 	v.round++
 	v.proposal = decision.NewProposal(base, decision.Ballot{Round: v.round, Start: v.roster.Self.Start})
 	v.proposal.Lost = slices.Concat(v.current.Lost, v.replacedDisks(base.Voters))
 	v.found = false
 	v.askVoters(now, base.Voters, out)
-}
-
-// replacedDisks returns the voters whose nodes have returned with empty disks. Their votes are
-// lost. Otherwise a cluster of two nodes could never decide again after the loss of a disk.
-func (v *Voting) replacedDisks(voters []decision.Disk) (lost []decision.Disk) {
-	for _, voter := range voters {
-		if rec, ok := v.roster.Record(voter.Node); ok && rec.Instance != voter.Instance {
-			lost = append(lost, voter)
-		}
-	}
-	return lost
-}
-
-// areLost reports whether all these voters are lost, and an operator has removed lost nodes by force.
-func (v *Voting) areLost(voters []decision.Disk) bool {
-	return len(v.current.Lost) > 0 && !slices.ContainsFunc(voters, func(voter decision.Disk) bool { return !slices.Contains(v.proposal.Lost, voter) })
-}
-
-// disksLeft returns the disks of the newest layout's members that decisions have not removed.
-func (v *Voting) disksLeft(s *decision.State) []decision.Disk {
-	return slices.DeleteFunc(v.roster.DisksOf(v.topology.Published.Newest()), func(d decision.Disk) bool {
-		_, removed := s.FindRemoved(d)
-		return removed
-	})
 }
 
 // askVoters asks some voters the question of the present round. If this node is a voter, its
@@ -190,6 +159,9 @@ func (v *Voting) endRound(now core.Now, out *core.Out) {
 			next = next.WithVoters(v.disksLeft(&next))
 		}
 		value = markForced(next, &base, len(v.current.Lost) > 0 && !v.proposal.ByMajority())
+		if v.areLost(base.Voters) {
+			value = v.beginLine(value)
+		}
 	}
 	v.proposal.Propose(value)
 	v.askVoters(now, v.proposal.Question().Base.Voters, out)

@@ -56,6 +56,8 @@ type Voting struct {
 type Change struct {
 	Request *core.Request   // nil: this node wants it without an operator
 	Lost    []decision.Disk // voters that the operator removes by force
+	// AcceptsLoss lets the change be decided without votes if all voters have lost their disks.
+	AcceptsLoss bool
 	// Apply returns the changed decisions. If it refuses, it says why.
 	Apply func(decision.State) (next decision.State, notes []string, refusal string)
 
@@ -123,11 +125,15 @@ func (v *Voting) HandleVote(now core.Now, e *core.Envelope, q *decision.Question
 		v.counters.Invalid++ // it was removed, or its record has not arrived yet
 		return
 	}
-	if !v.isOfOwnDatacentre(&q.Base) {
+	if !v.isOfOwnHistory(&q.Base) {
 		return
 	}
 	addr := p.Record.Addr
 	if out.Failed = v.Learn(now, e.From, &q.Base); out.Failed != nil {
+		return
+	}
+	if v.VotersLost() {
+		// A proposer of release 0.6 asks the new disks in place of the lost voters.
 		return
 	}
 	v.gossip.ReplyVoted(now, e, addr, &core.Voted{Answer: v.vote(now, q)}, out)
@@ -135,12 +141,17 @@ func (v *Voting) HandleVote(now core.Now, e *core.Envelope, q *decision.Question
 
 // HandleVoted handles a voter's answer.
 func (v *Voting) HandleVoted(now core.Now, e *core.Envelope, a *decision.Answer, out *core.Out) {
-	if p, ok := v.roster.Peer(e.From); !ok || p.Record.Instance != e.Instance || a.Decided.Number > 0 && !v.isOfOwnDatacentre(&a.Decided) {
+	if p, ok := v.roster.Peer(e.From); !ok || p.Record.Instance != e.Instance || a.Decided.Number > 0 && !v.isOfOwnHistory(&a.Decided) {
 		return
 	}
 	if out.Failed = v.Learn(now, e.From, &a.Decided); out.Failed == nil {
 		v.takeVote(now, decision.Disk{Node: e.From, Instance: e.Instance}, a, out)
 	}
+}
+
+// isOfOwnHistory reports whether decisions that came with a vote have this node's datacentre and line.
+func (v *Voting) isOfOwnHistory(s *decision.State) bool {
+	return v.isOfOwnDatacentre(s) && !v.topology.Diverges(v.topology.HomeID, s.Number, s.Line)
 }
 
 // isOfOwnDatacentre reports whether decisions that came with a vote are those of this node's datacentre. The voters of a new

@@ -95,6 +95,7 @@ func decisionsSize(s *decision.State) int {
 	}
 	size := fieldBytes + 2*id.MaxNodeBytes + 16*10 + (len(s.Voters)+2*len(s.Leaving)+len(s.Removed))*diskBytes + 11*len(s.Removed)
 	size += len(s.Home) + 3*10 + 11 // with the drain
+	size += lineSize(s.Line)
 	if s.Guard != nil {
 		size += 1 + len(s.Guard.Encoded())
 	}
@@ -105,4 +106,12 @@ func decisionsSize(s *decision.State) int {
 		size += 2 + len(r.ID) + len(r.Name)
 	}
 	return size
+}
+
+// lineSize returns an upper bound of the bytes of an encoded line.
+func lineSize(l decision.Line) int {
+	if len(l) == 0 {
+		return 0
+	}
+	return fieldBytes + 1 + len(l)*2*varintBytes
 }

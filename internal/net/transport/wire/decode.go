@@ -454,13 +454,14 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 	live, layoutsErr := layouts(in)
 	digest, digestErr := digestOf(in)
 	wanted, wantsErr := wants(in)
+	line, lineErr := decision.DecodeLine(in.GetLine())
 	out := core.GossipState{
 		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(),
 		Unverified: in.GetUnverified(),
 		Voted:      in.GetVoted(), Wall: in.GetWall(),
-		Members: members, Layouts: live, Digest: digest, Wants: wanted,
+		Members: members, Layouts: live, Digest: digest, Wants: wanted, Line: line,
 	}
-	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, datacentreOf(in, &out), decisionsOf(in, &out))
+	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, lineErr, datacentreOf(in, &out), decisionsOf(in, &out))
 	return out, err
 }
 
@@ -479,6 +480,9 @@ func datacentreOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
 			return err
 		}
 		if v.Stamp, err = stamp(s.GetNumber(), s.GetDigest(), s.GetPhase()); err != nil {
+			return err
+		}
+		if v.Line, err = decision.DecodeLine(s.GetLine()); err != nil {
 			return err
 		}
 		out.Datacentres = append(out.Datacentres, v)

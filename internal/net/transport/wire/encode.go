@@ -313,11 +313,13 @@ func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	digest(out, &s.Digest)
 	out.Wants = s.Wants
 	out.Decided, out.Decisions = s.Decided, encodeDecisions(&s.Decisions)
+	out.Line = s.Line.AppendBinary(nil)
 	out.Expect, out.Refusal, out.Wall = uint32(s.Expect), s.Refusal, s.Wall
 	out.Site = s.DatacentreID
 	for _, v := range s.Datacentres {
 		out.Sites = append(out.Sites, &dynamov1.SiteVersion{
 			Name: v.ID, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: dynamov1.Phase(v.Stamp.Phase), Decided: v.Decided,
+			Line: v.Line.AppendBinary(nil),
 		})
 	}
 	return out

@@ -520,6 +520,7 @@ func samples(tb testing.TB) []core.Message {
 		RemovedDatacentres: []decision.RemovedDatacentre{{ID: "0123", Name: "us"}},
 		Guard:              sampleGuard(tb, []decision.Disk{disk}),
 		Fallbacks:          decision.Fallbacks{Limit: 3, EverLimited: true},
+		Line:               decision.Line{{Number: 2, ID: 1 << 63}},
 	}
 	next := decided
 	next.Number++
@@ -539,9 +540,9 @@ func samples(tb testing.TB) []core.Message {
 			Versions: []core.RecordVersion{{Member: 13, Incarnation: 2, Changed: 6, Heartbeat: 7}},
 		},
 		Wants:        []uint64{14, 15},
-		DatacentreID: "us", Datacentres: []core.DatacentreVersion{{ID: "ap", Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Decided: 6}},
+		DatacentreID: "us", Datacentres: []core.DatacentreVersion{{ID: "ap", Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Decided: 6, Line: decided.Line}},
 
-		Decided: 5, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
+		Decided: 5, Line: decided.Line, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}
 	return append([]core.Message{
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true, Whole: 7},

@@ -171,9 +171,9 @@ func exceptSize(except []uint32) int { return fieldBytes + indexBytes*len(except
 
 func stateSize(s core.GossipState) int {
 	size := 3*fieldBytes + 3*fixedBytes + 4*varintBytes + decisionsSize(&s.Decisions) + len(s.Refusal)
-	size += fieldBytes + len(s.DatacentreID)
+	size += fieldBytes + len(s.DatacentreID) + lineSize(s.Line)
 	for i := range s.Datacentres {
-		size += 3*fieldBytes + fixedBytes + 2*varintBytes + len(s.Datacentres[i].ID)
+		size += 3*fieldBytes + fixedBytes + 2*varintBytes + len(s.Datacentres[i].ID) + lineSize(s.Datacentres[i].Line)
 	}
 	for i := range s.Members {
 		m := &s.Members[i]

@@ -1,0 +1,55 @@
+package membership
+
+import (
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+)
+
+// Change handles an operator's request to change the cluster. The reply comes when the change
+// is decided or refused.
+func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
+	m.gossip.DetectStall(now)
+	st := m.Status()
+	c := voting.Change{Request: q, AcceptsLoss: q.Change.Kind == core.AcceptLoss && st.VotersLost}
+	for _, n := range q.Change.Nodes {
+		if rec, ok := m.roster.Record(n); ok && (q.Change.Kind == core.RemoveNodes || q.Change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && q.Change.Force {
+			c.Lost = append(c.Lost, rec.Disk())
+		}
+	}
+	c.Apply = func(s decision.State) (decision.State, []string, string) {
+		if q.Change.Kind == core.AcceptLoss { // the next owners may not be decided yet
+			if next := m.guarding.Next(0); next != nil {
+				s = m.guarding.Change(next)(s)
+			}
+		}
+		return operator.Apply(&st, now.Wall, q.Change, s)
+	}
+	refuse := func(code core.Code, why string) {
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
+	}
+	switch {
+	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
+		refuse(core.CodeNotReady, "this node is in no cluster yet")
+	case m.topology.Forming():
+		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
+	case m.health.NonVoter() != "":
+		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
+	case st.VotersLost && !c.AcceptsLoss && len(c.Lost) == 0:
+		refuse(core.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to go on")
+	case c.AcceptsLoss && !m.voting.CanBeginLine():
+		refuse(core.CodeUnsupported, "some members may run a release that cannot accept the loss of all voters; upgrade all nodes; if they have just started, try again in a moment")
+	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatDatacentres:
+		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
+		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
+		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	default:
+		m.voting.Add(now, c, out)
+	}
+	m.finishStep(now, out)
+}
