@@ -92,6 +92,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.CarryOwnVersions, bug.OverwriteProof, bug.TrustUnverified, bug.EmptyWitness, bug.RefillFromUnverified, bug.ReapUnverified,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
+		bug.AdmitOnlyStable, bug.MixLines, bug.RetireBesideNewDisk, bug.WriteWithoutVoters,
 		bug.KeepEarlierVoter, bug.KeepEarlierDisk, bug.AcceptEarlierDisk, bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
 		bug.TrustUncomparedClock, bug.ChangeByWrongClock, bug.ReadByWrongClock,
 		bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
@@ -137,7 +138,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, shutdowns, rows, transactionBugs()), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, shutdowns, rows, transactionBugs(), absenteeBugs()), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -177,6 +178,12 @@ func TestSeededBugs(t *testing.T) {
 			s.mustBeFound(t, (*sim.Plan).WithTransactions)
 		})
 	}
+	for _, s := range absenteeBugs() {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, (*sim.Plan).WithAbsentees)
+		})
+	}
 	for _, s := range rows {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
@@ -197,6 +204,14 @@ func transactionBugs() []seeded {
 		{bug.AnyOwnerDecides, 20, []string{"one winner"}, nil},
 		{bug.IgnoreExpected, 20, []string{"condition"}, nil},
 		{bug.CompareOnlyRead, 20, []string{"not lost"}, nil},
+	}
+}
+
+// absenteeBugs returns the bugs that runs with absentees must find. They have scenarios, too.
+func absenteeBugs() []seeded {
+	return []seeded{
+		{bug.AdmitOwnDisk, 40, []string{"strict quorum"}, nil},
+		{bug.FillUnadmitted, 40, []string{"strict quorum"}, nil},
 	}
 }
 

@@ -41,6 +41,8 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "lost-hint-then-stop", Bug: bug.StopUncompared, Run: lostHintThenStop},
 		{Name: "remove-beside-unfilled", Bug: bug.RemoveBesideUnfilled, Run: removeBesideUnfilled},
 		{Name: "leave-beside-unfilled", Bug: bug.LeaveBesideUnfilled, Run: leaveBesideUnfilled},
+		{Name: "outdated-read", Bug: bug.FillUnadmitted, Run: outdatedRead},
+		{Name: "outdated-write", Bug: bug.WriteWithoutVoters, Run: outdatedWrite},
 	}
 }
 

@@ -70,16 +70,7 @@ const (
 
 // resize changes the number of copies, if a node agrees.
 func (g *guardedRun) resize() {
-	g.change(g.w.load.chooseNode(&client{rng: g.rng}), &core.Change{Kind: core.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
-}
-
-// change asks a node for a change. Nobody waits for the answer.
-func (g *guardedRun) change(p *process, c *core.Change) {
-	if w := g.w; p.up {
-		w.trace.printf(w.now, "an operator asks %v to %v %d", p.id, c.Kind, c.Replicas)
-		w.lastDisturbance = w.now
-		w.input(p, controlLoop, &core.Request{Req: joinReq, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
-	}
+	g.w.crew.askWithoutWaiting(g.w.load.chooseNode(&client{rng: g.rng}), &core.Change{Kind: core.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
 }
 
 // acceptLoss accepts the loss of guarded keys at each node that reports one, again and again.
@@ -87,8 +78,8 @@ func (g *guardedRun) acceptLoss() {
 	g.w.queue.push(g.w.now+lossPause, g.acceptLoss)
 	for p := range g.w.members() {
 		if p.up && p.joined && p.view != nil && p.view.Guard.IsChanging() {
-			if st := p.ctl.control.Status(); st.Guarded().Lost > 0 {
-				g.change(p, &core.Change{Kind: core.AcceptLoss, Force: true})
+			if st := p.ctl.control.Status(); st.Guarded().Lost > 0 && !st.VotersLost {
+				g.w.crew.askWithoutWaiting(p, &core.Change{Kind: core.AcceptLoss, Force: true})
 			}
 		}
 	}

@@ -368,6 +368,10 @@ func (w *injector) heal() {
 		p.resumed = min(p.resumed, w.mono(p))
 		p.falseStatuses = [maxNodes]core.Status{}
 		w.sendView(p)
+		if w.plan.HasSpare && p.index == spareNode && p.up {
+			w.stop(p) // it starts again as an ordinary node
+			w.lastDisturbance = w.now
+		}
 		if !p.up && !w.isAway(p) {
 			w.restart(p)
 		} else if p.up {

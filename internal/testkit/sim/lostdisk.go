@@ -125,8 +125,8 @@ func (w *injector) copyDisk(i int) {
 	}
 }
 
-// discardCopies keeps faults from restoring the disks of a node that was removed by force. The runbook says that they must
-// never run again, because they would go on as a second cluster.
+// discardCopies keeps faults from restoring the disks of a node that was removed by force, or whose loss was accepted.
+// The runbook says that they must never run again, because they would go on as a second cluster.
 func (w *injector) discardCopies(p *process) {
 	for i := range w.diskCopies {
 		if p.isIn(w.plan.Faults[i].Nodes) {

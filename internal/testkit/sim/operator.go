@@ -224,6 +224,15 @@ func (w *crew) sendChange(o *operator, p *process, c *core.Change) {
 	w.input(p, controlLoop, &core.Request{Req: req, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
 }
 
+// askWithoutWaiting asks a node for a change. Nobody waits for the answer.
+func (w *crew) askWithoutWaiting(p *process, c *core.Change) {
+	if p.up {
+		w.trace.printf(w.now, "an operator asks %v to %v %d", p.id, c.Kind, c.Replicas)
+		w.lastDisturbance = w.now
+		w.input(p, controlLoop, &core.Request{Req: joinReq, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
+	}
+}
+
 // changeAnswered handles the answer to an operator.
 func (w *crew) changeAnswered(p *process, r *core.Reply) {
 	o := w.operators[int(r.Request.Req&^changeReq)>>16]

@@ -76,8 +76,9 @@ type Plan struct {
 
 // ClusterPlan has the nodes of a run and their settings.
 type ClusterPlan struct {
-	Initial    int // number of nodes at the beginning
-	Nodes      int // number of nodes at the end
+	Initial    int  // number of nodes at the beginning
+	Nodes      int  // number of nodes at the end
+	HasSpare   bool // see WithAbsentees
 	Shards     int
 	Partitions int
 	N, R, W    int

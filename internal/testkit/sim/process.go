@@ -121,6 +121,7 @@ func (w *world) noteView(p *process, v *core.View) {
 		return
 	}
 	w.emit(viewChanges{p, v})
+	w.crew.watchVoters(p, v)
 	if p.view == nil {
 		p.servesSince = w.now
 	} else {
@@ -141,6 +142,9 @@ func (w *world) noteView(p *process, v *core.View) {
 	p.agreed = v.Agreed
 	w.noteDatacentre(p, v)
 	stamp, dc := v.Stamp(), &w.datacentres[p.home]
+	if p.stamp.IsZero() && v.ReadLayout().Name().Compare(dc.moved) < 0 {
+		w.report.Stats.Absentees.OutdatedJoins++
+	}
 	if stamp.Older(p.stamp) {
 		w.fail("layouts", "%v goes back from layout %v to %v", p.id, p.stamp, stamp)
 	}
@@ -250,7 +254,7 @@ func (w *world) options(p *process) node.Options {
 		SmallTreeKeys:    smallTreeKeys,
 		PageKeys:         pageKeys,
 		GossipInterval:   w.plan.Gossip,
-		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
+		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true, Spare: w.isSpare(p),
 		AntiEntropyInterval: w.plan.AntiEntropy,
 		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.RemovalInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,

@@ -34,6 +34,7 @@ var (
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
+	absenteesFlag    = flag.Bool("sim.absentees", false, "whether new disks join through outdated members in all clusters of TestSeed and TestHours that allow it")
 	restoresFlag     = flag.Bool("sim.restores", false, "whether clients restore keys in all clusters of TestSeed and TestHours")
 	applicationsFlag = flag.Bool("sim.applications", false, "whether applications use all clusters of TestSeed and TestHours")
 	transactionsFlag = flag.Bool("sim.transactions", false, "whether clients send transactions to all clusters of TestSeed and TestHours")
@@ -88,6 +89,9 @@ func newPlan(seed uint64) *sim.Plan {
 	}
 	if core.Stream(seed, "sim/with-bystanders").IntN(5) == 0 || *bystandersFlag {
 		plan.WithBystanders() // first, because the other features depend on the numbers of nodes and partitions
+	}
+	if core.Stream(seed, "sim/with-absentees").IntN(4) == 0 && !*swapsFlag || *absenteesFlag {
+		plan.WithAbsentees()
 	}
 	rng := core.Stream(seed, "sim/features")
 	for _, feature := range []struct {
@@ -198,6 +202,14 @@ func TestApplications(t *testing.T) {
 	s := runFeature(t, 2, func(p *sim.Plan) *sim.Plan { return p.WithApplications().WithUpgrade() })
 	if s.Types.Modelled == 0 {
 		t.Error("no answer was compared with the model")
+	}
+}
+
+// TestAbsentees runs clusters whose new disks join through members that have been away.
+func TestAbsentees(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 6, (*sim.Plan).WithAbsentees).Absentees; s.OutdatedJoins == 0 || s.VotersLost == 0 {
+		t.Errorf("no new disk has been misled: %+v", s)
 	}
 }
 
@@ -319,6 +331,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		must["judged writes that were forwarded to a stopping node"] = s.Availability.ToStopping
 		must["reads with a reduced quorum"] = s.Reduced.Reads
 		must["bystanders that missed a layout change"] = s.Bystanders.Missed
+		must["new disks that joined with an outdated layout"] = s.Absentees.OutdatedJoins
 	}
 	for _, outcome := range []string{"get ok", "get not_found", "put ok", "put quorum unknown", "put timeout unknown", "put stopped not_written", "put too_many_siblings not_written", "delete ok"} {
 		must[outcome] = s.Results[outcome]

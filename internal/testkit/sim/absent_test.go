@@ -1,0 +1,84 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// newOutdatedStage forms a cluster of A and a spare node, which is switched off. The cluster grows to A, B and C, and gets x.
+// Then A starts with an empty disk, and reaches only the spare node.
+func newOutdatedStage(t *testing.T) *fillStage {
+	t.Helper()
+	plan := manualPlan(1, 4)
+	plan.Initial = 2
+	plan.HasSpare = true
+	s := &fillStage{stage: stage{formCluster(plan, nil), t}, a: 0, b: 2, c: 3}
+	s.must(s.Kill(spareNode))
+	s.w.startNextNode()
+	s.w.startNextNode()
+	s.await("the growth", func() bool {
+		live := s.w.nodes[s.a].view.Layouts.Live
+		return len(live) == 1 && live[0].OwnerCount() == 3
+	})
+	s.put(s.a, true)
+	s.cut(s.a, []int{s.b, s.c}, true)
+	s.cut(spareNode, []int{s.b, s.c}, true)
+	s.must(s.Start(spareNode))
+	s.replace(s.a)
+	s.run(5 * time.Minute)
+	if owners := s.w.nodes[s.a].view.ReadLayout().OwnerCount(); owners != 1 {
+		t.Fatalf("the new disk has a layout with %d owners; want the first one", owners)
+	}
+	return s
+}
+
+// outdatedRead: the new disk is the only owner in its layout. It must not say that there is no value in a strict read, or to the
+// client that has written x.
+func outdatedRead(t *testing.T) string {
+	t.Helper()
+	s := newOutdatedStage(t)
+	if code := s.get(s.a, true).Code; code != core.CodeQuorum {
+		return fmt.Sprintf("a strict read ends with %v", code)
+	}
+	if code := s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Seen: true}); code != core.CodeStale {
+		return fmt.Sprintf("a read of the writer ends with %v", code)
+	}
+	if code := s.get(s.a, false).Code; code != core.CodeNotFound {
+		return fmt.Sprintf("a sloppy read ends with %v", code)
+	}
+	return s.end()
+}
+
+// outdatedWrite: the new disk must not acknowledge a strict write alone, because a strict read of B and C would miss it. It takes
+// sloppy writes, which reach B and C later.
+func outdatedWrite(t *testing.T) string {
+	t.Helper()
+	s := newOutdatedStage(t)
+	for _, node := range []int{s.a, spareNode} {
+		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "strict", Strict: true}); code != core.CodeQuorum {
+			return fmt.Sprintf("a strict write ends with %v", code)
+		}
+	}
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "sloppy"}); code != core.CodeOK {
+		return fmt.Sprintf("a sloppy write ends with %v", code)
+	}
+	return s.end()
+}
+
+// TestRefillNeedsNoOperator replaces a disk in clusters where one voter survives, with and without another copy.
+func TestRefillNeedsNoOperator(t *testing.T) {
+	for _, replicas := range []int{1, 2} {
+		plan := manualPlan(1, 2)
+		plan.N, plan.R, plan.W = replicas, replicas, replicas
+		s := newFillStage(t, plan)
+		s.replace(s.a)
+		s.awaitFilled(s.a)
+		s.put(s.a, true)
+		if bad := s.end(); bad != "" {
+			t.Errorf("with N=%d: %s", replicas, bad)
+		}
+	}
+}
