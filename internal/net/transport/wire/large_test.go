@@ -10,12 +10,6 @@ import (
 )
 
 func TestMessagesOfLargeKeys(t *testing.T) {
-	key, actor := core.NewKey("key"), version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
-	before, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("old")})
-	after, _ := before.Put(before.Clock, actor, version.Write{Data: make([]byte, 1000)})
-	summary := version.NewMutable(after).Summary([]*version.Written{version.NewWritten(new(version.ChangeOf(before, after)))})
-	transaction := &types.Transaction{Steps: []types.Step{{Kind: types.StepDelete}}, Reads: types.NamesOf("a", "b")}
-	found := &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: make([]byte, 1000)}}}
 	// newParts returns what such a message has beside the fields of TestEveryFieldIsEncoded.
 	newParts := func(m core.Message) string {
 		switch m := m.(type) {
@@ -32,16 +26,7 @@ func TestMessagesOfLargeKeys(t *testing.T) {
 		}
 		return ""
 	}
-	for _, m := range []core.Message{
-		&core.Apply{Key: key, Summary: summary},
-		&core.Relay{Key: key, Summary: summary},
-		&core.Read{Key: key, Names: make(types.Names, types.MaxNames)},
-		&core.Read{Key: key, Since: &after.Clock},
-		&core.ReadReply{Summary: summary},
-		&core.ReadReply{Set: after, Excerpt: true},
-		&core.Forward{Op: core.OpUpdate, Key: key, Update: &types.Update{Transaction: transaction}, Options: core.Options{WriteID: version.WriteID{1}}},
-		&core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Found: found}},
-	} {
+	for _, m := range largeKeySamples() {
 		e := sampleEnvelope(t, m)
 		b := encode(0, e)
 		if got, _, err := decodeAll(0, b); err != nil || newParts(got[0].Msg) != newParts(m) {
@@ -50,5 +35,25 @@ func TestMessagesOfLargeKeys(t *testing.T) {
 		if size := headerBytes + Size(&e); len(b) > size {
 			t.Errorf("a %T has %d bytes, more than its Size of %d", m, len(b), size)
 		}
+	}
+}
+
+// largeKeySamples returns the messages for large sets and maps.
+func largeKeySamples() []core.Message {
+	key, actor := core.NewKey("key"), version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	before, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("old")})
+	after, _ := before.Put(before.Clock, actor, version.Write{Data: make([]byte, 1000)})
+	summary := version.NewMutable(after).Summary([]*version.Written{version.NewWritten(new(version.ChangeOf(before, after)))})
+	transaction := &types.Transaction{Steps: []types.Step{{Kind: types.StepDelete}}, Reads: types.NamesOf("a", "b")}
+	found := &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: make([]byte, 1000)}}}
+	return []core.Message{
+		&core.Apply{Key: key, Summary: summary},
+		&core.Relay{Key: key, Summary: summary},
+		&core.Read{Key: key, Names: make(types.Names, types.MaxNames)},
+		&core.Read{Key: key, Since: &after.Clock},
+		&core.ReadReply{Summary: summary},
+		&core.ReadReply{Set: after, Excerpt: true},
+		&core.Forward{Op: core.OpUpdate, Key: key, Update: &types.Update{Transaction: transaction}, Options: core.Options{WriteID: version.WriteID{1}}},
+		&core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Found: found}},
 	}
 }

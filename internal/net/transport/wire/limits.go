@@ -95,7 +95,7 @@ func messageSize(m core.Message) int {
 	case *core.Forwarded:
 		return resultSize(&m.Result) + varintBytes
 	case *core.Pull:
-		return varintBytes + fixedBytes + 3*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known)
+		return varintBytes + fixedBytes + 4*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known) + flagBytes + treeHashBytes
 	case *core.PullReply:
 		return 3*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
 	case *core.Slice:
@@ -178,6 +178,7 @@ func stateSize(s core.GossipState) int {
 	for i := range s.Members {
 		m := &s.Members[i]
 		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.HomeID)
+		size += fieldBytes + len(m.Fill.WaitsFor)
 	}
 	for _, l := range s.Layouts.Live {
 		size += layoutSize(l)
