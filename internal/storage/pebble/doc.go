@@ -34,7 +34,8 @@
 // cut.
 //
 // Everything else that pebble reports as fatal or as a background error, such as damage
-// that a compaction finds, stops the engine in the same way.
+// that a compaction finds, stops the engine in the same way. Pebble repeats such work until
+// Close, so the engine makes it pause (retry.go).
 //
 // # Starts
 //

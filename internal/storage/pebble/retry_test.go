@@ -1,0 +1,71 @@
+package pebble_test
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+)
+
+// Pebble repeats failed background work until the engine is closed. It must pause between its tries.
+func TestFailedWorkPauses(t *testing.T) {
+	for name, c := range map[string]struct {
+		damage  []int // offsets in a table
+		failing []errorfs.OpKind
+	}{
+		"a compaction meets a damaged block": {damage: []int{50_000}},
+		"statistics meet a damaged footer":   {damage: []int{-20}},
+		"a table cannot be read":             {failing: []errorfs.OpKind{errorfs.OpFileReadAt}},
+		"a table cannot be opened":           {failing: []errorfs.OpKind{errorfs.OpOpen}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) { testFailedWork(t, c.damage, c.failing) })
+		})
+	}
+}
+
+func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
+	const wait, mostAccesses = 500 * time.Millisecond, 100
+	disk, table := twoLayers(t)
+	flip(t, disk.FS(), table, damage...)
+	var accesses atomic.Int64
+	opened := make(chan struct{})
+	o := options(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if op.Path != table {
+			return nil
+		}
+		if op.Kind == errorfs.OpOpen {
+			<-opened // after an earlier failure, Open would close the engine
+		}
+		if accesses.Add(1) > mostAccesses {
+			<-time.After(wait) // virtual time does not pass during a busy loop
+		}
+		if slices.Contains(failing, op.Kind) {
+			return faultfs.ErrInjected
+		}
+		return nil
+	}), false)
+	o.MayLog = nil
+	e := mustOpen(t, o)
+	close(opened)
+	// Each batch becomes a table that overlaps the others, so a compaction gets due. Commits fail once the engine has.
+	for range 4 {
+		<-time.After(time.Millisecond)
+		_ = commit(e, core.Sync, core.Write{Key: layeredKey(0)}, core.Write{Key: layeredKey(layeredKeys), Value: make([]byte, smallMemTable)})
+	}
+	<-time.After(wait)
+	if n := accesses.Load(); n > mostAccesses {
+		t.Errorf("pebble has accessed the table more than %d times in %v", mostAccesses, wait)
+	}
+	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {
+		t.Errorf("the engine ends with %v, want ErrFailed", err)
+	}
+}
