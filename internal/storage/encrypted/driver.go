@@ -42,8 +42,16 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 		return nil, err
 	}
 	ring.limits = l
+	previous := ring.master
+	ring.master = o.Keys[0]
 	if err := ring.reserve(); err != nil {
 		return nil, err
+	}
+	if ring.master != previous {
+		// Operators remove the old key when they see this line. So the default level must show it, and only after reserve has
+		// saved the keyring.
+		o.Logger.Warn("the encryption key is rotated; this data no longer needs the old key",
+			"name", ring.master.Name, "id", ring.master.ID(), "old_name", previous.Name, "old_id", previous.ID())
 	}
 	e := &Engine{onFailure: o.OnFailure}
 	if e.ciphers, err = newCiphers(ring); err != nil {
@@ -94,8 +102,7 @@ func (c ciphers) openPair(storedKey, storedValue []byte) (key, value []byte, err
 	return key, value, err
 }
 
-// openKeyring creates the keyring of a store, or reads it. It then belongs to the first key
-// of the key file.
+// openKeyring creates the keyring of a store, or reads it.
 func openKeyring(dir string, create bool, o storage.Options) (*keyring, error) {
 	if create {
 		if err := o.FS.MkdirAll(dir, 0o700); err != nil {
@@ -103,16 +110,7 @@ func openKeyring(dir string, create bool, o storage.Options) (*keyring, error) {
 		}
 		return newKeyring(o.FS, dir, o.Keys), nil
 	}
-	ring, err := readKeyring(o.FS, dir, o.Keys)
-	if err != nil {
-		return nil, err
-	}
-	if first := o.Keys[0]; ring.master != first {
-		o.Logger.Info("the data keys are encrypted with the first key of the encryption key file from now on; this data no longer needs the old one",
-			"name", first.Name, "id", first.ID(), "old_name", ring.master.Name, "old_id", ring.master.ID())
-		ring.master = first
-	}
-	return ring, nil
+	return readKeyring(o.FS, dir, o.Keys)
 }
 
 // check verifies an encrypted store that is not open.

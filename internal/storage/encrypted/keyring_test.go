@@ -21,11 +21,12 @@ type store struct {
 	t      *testing.T
 	fs     vfs.FS
 	driver storage.Driver
+	logger *slog.Logger
 	broken atomic.Bool // whether the disk fails
 }
 
 func newStore(t *testing.T) *store {
-	s := &store{t: t, fs: faultfs.NewDisk().FS(), driver: small(few())["lss"]}
+	s := &store{t: t, fs: faultfs.NewDisk().FS(), driver: small(few())["lss"], logger: slog.New(slog.DiscardHandler)}
 	e, err := s.open(true, key(1))
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +41,7 @@ func newStore(t *testing.T) *store {
 }
 
 func (s *store) open(create bool, keys ...keyfile.Key) (storage.Engine, error) {
-	return s.driver.Encrypted.Open("data", create, storage.Options{FS: s.fs, Keys: keys, Logger: slog.New(slog.DiscardHandler)})
+	return s.driver.Encrypted.Open("data", create, storage.Options{FS: s.fs, Keys: keys, Logger: s.logger})
 }
 
 // check opens the store with these keys, and reads all data.
@@ -222,4 +223,30 @@ func FuzzKeyring(f *testing.F) {
 			t.Error("a keyring without keys is valid")
 		}
 	})
+}
+
+// Operators remove the old key when the log allows it. So that line must show at the default level, and only after the
+// rotation is durable.
+func TestRotationIsLoggedWhenDurable(t *testing.T) {
+	s := newStore(t)
+	var log strings.Builder
+	isLogged := func() bool { return strings.Contains(log.String(), "no longer needs the old key") }
+	s.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	s.fs = faultfs.Watch(s.fs, func(op faultfs.Op) error {
+		if faultfs.Syncs(op) && s.broken.Load() {
+			return faultfs.ErrInjected
+		}
+		return nil
+	})
+	s.check(key(1), key(2))
+	s.broken.Store(true)
+	if _, err := s.open(false, key(2), key(1)); !errors.Is(err, faultfs.ErrInjected) || isLogged() {
+		t.Fatalf("a rotation on a broken disk returns %v, and logs %q", err, &log)
+	}
+	s.broken.Store(false)
+	s.check(key(2), key(1))
+	if !isLogged() {
+		t.Errorf("a rotation logs %q", &log)
+	}
+	s.check(key(2))
 }
