@@ -5,7 +5,7 @@
 //	features_test.go  commands, settings, HTTP, metrics, commands of Redis and protobuf messages
 //	stores_test.go    the data directories of each engine
 //	backup_test.go    backups
-//	guarded_test.go   the guarded keys in both
+//	guarded_test.go   the guarded keys in both, and unfinished transactions
 //	rows_test.go      the ranges and watches of the rows in both
 //	hidden_test.go    the hidden lives in the data directories
 //	users_test.go     the file of users

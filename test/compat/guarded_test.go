@@ -15,6 +15,41 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
+// TestUnfinishedTransactions starts a node that was killed during transactions across guarded keys. It must finish those that
+// have committed and abort the others, as its release does, and then accept writes of all keys.
+func TestUnfinishedTransactions(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases(t) {
+		dir := t.TempDir()
+		if unpack(t, release, released.TransactionsArchive, dir) {
+			t.Run(release, func(t *testing.T) { testUnfinishedTransactions(t, release, dir) })
+		}
+	}
+}
+
+func testUnfinishedTransactions(t *testing.T, release, dir string) {
+	n, err := released.StartAlone(t.Context(), program(t), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	keys := guardedOf(t, release, dir).Keys
+	for i := range keys {
+		k := &keys[i]
+		k.Highest = 0 // the release has given out these versions on a copy of the directory
+		now, err := k.Read(t.Context(), n.Addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if changed := guardedChanged(k, &now); changed != "" {
+			t.Errorf("%s: %s", k, changed)
+		}
+		if err := changeGuarded(t.Context(), n.Addr, n.Addr, &now); err != nil {
+			t.Errorf("%s: %v", k, err)
+		}
+	}
+}
+
 // guardedOf returns the guarded keys of an unpacked archive. Releases that know guarded keys must have recorded some.
 func guardedOf(t *testing.T, release, dir string) released.Guarded {
 	t.Helper()

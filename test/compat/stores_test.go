@@ -20,6 +20,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
@@ -35,7 +37,9 @@ func releases(t *testing.T) (all []string) {
 	for _, f := range folders {
 		all = append(all, f.Name())
 	}
-	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.LatestCommit()} {
+	for _, commit := range []string{
+		released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.FifthCommit, released.LatestCommit(),
+	} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))
 		}
@@ -111,6 +115,7 @@ func (s *openedStore) test() {
 	s.keys, err = released.ReadKeys(s.dir)
 	s.fatal(err)
 	s.guarded = guardedOf(s.t, s.release, s.dir)
+	s.checkLogs()
 	s.compareStoredGuarded(s.examine("n1")[0])
 	s.stopAfterFaults()
 	s.open("n1", "n2")
@@ -193,6 +198,21 @@ func (s *openedStore) keyFile() string {
 		return ""
 	}
 	return filepath.Join(s.dir, released.DiskKeyFile)
+}
+
+// checkLogs checks that the log in front of pebble has writes that are not written back, so that each node must replay it.
+func (s *openedStore) checkLogs() {
+	s.t.Helper()
+	if s.store.Name != "pebble" || !released.HasLog(s.release) {
+		return
+	}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		found, err := writeback.Read(writeback.Folder{FS: vfs.OS(), Path: filepath.Join(s.dir, id, s.store.Engine)}, nil)
+		s.fatal(err)
+		if len(found.Latest()) == 0 {
+			s.errorf("the log of %s has no writes to replay", id)
+		}
+	}
 }
 
 // examine runs the doctor on the data directories of nodes after a clean shutdown, and returns its reports.

@@ -13,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-// recordData records the data that a release writes: data directories of each engine, backups and
-// a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
+// recordData records the data that a release writes: data directories of each engine, unfinished transactions,
+// backups and a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
 func recordData(ctx context.Context, commit, program, scratch string) error {
 	parent := filepath.Join(testdata, "stores")
 	folder := filepath.Join(parent, released.Short(commit))
@@ -48,6 +48,9 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 		begin(s.Name, func(nodes string) error { return recordStore(ctx, program, nodes, s, archive(s.Name)) })
 	}
 	begin("backup", func(nodes string) error { return recordBackup(ctx, program, nodes, archive("backup")) })
+	begin(released.TransactionsArchive, func(nodes string) error {
+		return recordTransactions(ctx, program, nodes, archive(released.TransactionsArchive))
+	})
 	begin("users", func(nodes string) error { return recordUsers(ctx, program, nodes, filepath.Join(unfinished, "users")) })
 	if err := all.Wait(); err != nil {
 		return err

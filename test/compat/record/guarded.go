@@ -63,6 +63,11 @@ func guardedKinds() []guardedKind {
 			w.command("HINCRBY", "visits", "10")
 			w.command("HDEL", "gone")
 		}},
+		{"sorted set", 2, func(w *guardedWriter) {
+			w.command("ZADD", "-1.5", fmt.Sprint("of round ", w.round), "inf", "\xfe\xff", "0", "gone")
+			w.command("ZINCRBY", "0.1", "rising")
+			w.command("ZREM", "gone")
+		}},
 		{"ending map", 2, func(w *guardedWriter) {
 			w.command("HSET", "round", strconv.Itoa(w.round))
 			w.command("PEXPIREAT", strconv.FormatInt(farExpiry().UnixMilli(), 10))

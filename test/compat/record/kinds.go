@@ -56,6 +56,23 @@ func livesTwice(write func(w *writer)) func(w *writer) {
 	}
 }
 
+// indexed returns a function that gives a set or map so many items that nodes index it, and then calls change. Nodes append the
+// changes of such a key to its record, and the log of pebble has only the appended bytes. The format of an item takes a number
+// and a text, and that of the body takes the list of items.
+func indexed(bodyFormat, itemFormat string, change func(w *writer)) func(w *writer) {
+	const count = 80 // an index begins at 64
+	return func(w *writer) {
+		if w.round == second {
+			var items []string
+			for i := range count {
+				items = append(items, fmt.Sprintf(itemFormat, i, strings.Repeat("text ", 12)))
+			}
+			w.change(0, bodyFormat, strings.Join(items, ","))
+		}
+		change(w)
+	}
+}
+
 // farExpiry is an expiry that tests will not live to see. Nodes accept up to 100 years.
 func farExpiry() time.Time { return time.Date(2126, 1, 1, 0, 0, 0, 0, time.UTC) }
 
@@ -145,6 +162,7 @@ func setKinds() []kind {
 	return []kind{
 		{name: "set", typ: released.Set, write: fill},
 		{name: "missed set", typ: released.Set, write: in(withoutN3, fill)},
+		{name: "indexed set", typ: released.Set, write: indexed(`{"add":[%s]}`, `"member %d %s"`, fill)},
 		{name: "concurrent set", typ: released.Set, concurrent: true, write: func(w *writer) {
 			if w.round == byN3 {
 				w.change(0, `{"remove":["a","b"]}`)
@@ -181,6 +199,7 @@ func mapKinds() []kind {
 			}
 			fill(w)
 		}},
+		{name: "indexed map", typ: released.Map, write: indexed(`{"put":{%s}}`, `"field %d":"%s"`, fill)},
 		{name: "concurrent map", typ: released.Map, concurrent: true, write: func(w *writer) {
 			if w.round == byN3 {
 				w.change(0, `{"put":{"visits":"5000","name":"Linus"},"remove":["round"]}`)

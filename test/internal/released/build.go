@@ -24,6 +24,13 @@ const ThirdCommit = "b90881a7c4e0e6f456752e995999fec6fe63fbeb"
 // FourthCommit is the commit of the fourth release, which is the last one without hidden lives and limits of fallbacks.
 const FourthCommit = "0e6f738081ba10b15929c99792c8a155e8d130c3"
 
+// FifthCommit is the commit of the fifth release, which is the last one without sorted sets, transactions across keys and the
+// log in front of pebble.
+const FifthCommit = "46d10a727a065ab5808e58b8a2a0cfc224e1deca"
+
+// HasLog reports whether a release, named by its short commit, has the log in front of pebble.
+func HasLog(release string) bool { return HidesLives(release) && release != Short(FifthCommit) }
+
 // HidesLives reports whether a release, named by its short commit, keeps hidden lives. These releases can also limit fallbacks.
 func HidesLives(release string) bool { return HasRows(release) && release != Short(FourthCommit) }
 

@@ -30,8 +30,8 @@ func Start(ctx context.Context, c procs.Cluster, listen string) error {
 	return AwaitStable(ctx, c)
 }
 
-// startAlone starts a cluster of one node, n1, and waits until it serves.
-func startAlone(ctx context.Context, program, folder string, args ...string) (*procs.Node, error) {
+// StartAlone starts a cluster of one node, n1, and waits until it serves.
+func StartAlone(ctx context.Context, program, folder string, args ...string) (*procs.Node, error) {
 	n := procs.NewCluster(program, folder, 1, append([]string{
 		"--n", "1", "--r", "1", "--w", "1", "--partitions", "16", "--layout-delay", "0s", "--request-timeout", "1m",
 	}, args...)...)[0]

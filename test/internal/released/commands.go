@@ -97,7 +97,7 @@ func Outputs(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := startAlone(ctx, program, folder, "--engine", "pebble")
+	n, err := StartAlone(ctx, program, folder, "--engine", "pebble")
 	if err != nil {
 		return nil, err
 	}

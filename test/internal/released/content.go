@@ -25,6 +25,8 @@ const (
 	Counter = "counter"
 	Set     = "set"
 	Map     = "map"
+
+	SortedSet = "sorted set" // only guarded keys; each member is a field, whose value is the score
 )
 
 // Content is what clients read of a key. A key that was deleted or has expired has no values and no

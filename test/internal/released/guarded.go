@@ -96,13 +96,21 @@ func (k *GuardedKey) Read(ctx context.Context, addr string) (now GuardedKey, err
 	return now, err
 }
 
-// readFields reads the members of a set or the fields of a map. typ is the reply to TYPE.
+// readFields reads the members of a set or sorted set, or the fields of a map. typ is the reply to TYPE.
 func (k *GuardedKey) readFields(ctx context.Context, addr, typ string) error {
-	command := "SMEMBERS"
-	if k.Type = Set; typ == "hash" {
-		k.Type, command = Map, "HGETALL"
+	var command []string
+	switch key := string(k.Key); typ {
+	case "hash":
+		k.Type = Map
+		command = []string{"HGETALL", key}
+	case "zset":
+		k.Type = SortedSet
+		command = []string{"ZRANGE", key, "0", "-1", "WITHSCORES"}
+	default:
+		k.Type = Set
+		command = []string{"SMEMBERS", key}
 	}
-	replies, err := inDatabase(ctx, addr, k.Database, []string{command, string(k.Key)})
+	replies, err := inDatabase(ctx, addr, k.Database, command)
 	if err != nil {
 		return err
 	}
@@ -120,6 +128,13 @@ func (k *GuardedKey) readFields(ctx context.Context, addr, typ string) error {
 // Command executes a command of Redis for the key. The arguments follow the key.
 func (k *GuardedKey) Command(ctx context.Context, addr, name string, args ...string) error {
 	_, err := inDatabase(ctx, addr, k.Database, append([]string{name, string(k.Key)}, args...))
+	return err
+}
+
+// CommandForBoth executes a command of Redis for the key and for another one of its database, in one transaction.
+func (k *GuardedKey) CommandForBoth(ctx context.Context, addr string, other *GuardedKey, name string, args ...string) error {
+	const script = "for _, key in ipairs(KEYS) do redis.call(ARGV[1], key, unpack(ARGV, 2)) end"
+	_, err := inDatabase(ctx, addr, k.Database, append([]string{"EVAL", script, "2", string(k.Key), string(other.Key), name}, args...))
 	return err
 }
 

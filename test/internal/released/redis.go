@@ -28,7 +28,7 @@ func Redis(ctx context.Context, program, folder string) (Features, error) {
 	if err := o.redisReplies(ctx, steps, n.Addr, addr); err != nil {
 		return nil, err
 	}
-	return o, o.redisCommands(ctx, steps, n.Addr)
+	return o, errors.Join(o.redisCommands(ctx, n.Addr), redisGaps(ctx, steps, n.Addr))
 }
 
 // startForRedis starts a node that has an address for clients of Redis only.
@@ -37,7 +37,7 @@ func startForRedis(ctx context.Context, program, folder string) (n *procs.Node, 
 		if addr, err = freeAddr(ctx); err != nil {
 			return nil, "", err
 		}
-		n, err = startAlone(ctx, program, folder, "--engine", "memory", "--redis-listen", addr)
+		n, err = StartAlone(ctx, program, folder, "--engine", "memory", "--redis-listen", addr)
 		if err == nil || !strings.Contains(err.Error(), addr+" is in use") {
 			break
 		}
@@ -105,9 +105,27 @@ func sendText(ctx context.Context, addr, data string) (string, error) {
 	return string(text), err
 }
 
-// redisCommands adds the reply to COMMAND INFO for each supported command, and to the command without arguments if it
-// needs some. It returns an error for each command that is in no step.
-func (o Features) redisCommands(ctx context.Context, steps []step, addr string) error {
+// redisGaps returns an error for each command that is in no step, although ordinary or guarded keys support it.
+func redisGaps(ctx context.Context, steps []step, addr string) error {
+	var gaps []error
+	for _, database := range []int{0, 2} {
+		replies, err := inDatabase(ctx, addr, database, []string{"COMMAND", "LIST"})
+		if err != nil {
+			return err
+		}
+		for _, e := range replies[0].elements {
+			name := strings.ToUpper(e.text)
+			if !slices.ContainsFunc(steps, func(s step) bool { return s.hasCommand(name) }) {
+				gaps = append(gaps, fmt.Errorf("scripts/redis.txt has no %s, which the program supports in database %d", name, database))
+			}
+		}
+	}
+	return errors.Join(gaps...)
+}
+
+// redisCommands adds the reply to COMMAND INFO for each command of database 0, and to the command without arguments if it
+// needs some.
+func (o Features) redisCommands(ctx context.Context, addr string) error {
 	c, err := dialRedis(ctx, addr)
 	if err != nil {
 		return err
@@ -117,12 +135,8 @@ func (o Features) redisCommands(ctx context.Context, steps []step, addr string) 
 	if err != nil {
 		return err
 	}
-	var gaps []error
 	for _, e := range list.elements {
 		name := strings.ToUpper(e.text)
-		if !slices.ContainsFunc(steps, func(s step) bool { return s.hasCommand(name) }) {
-			gaps = append(gaps, fmt.Errorf("scripts/redis.txt has no %s, which the program supports", name))
-		}
 		info, err := c.do("COMMAND", "INFO", name)
 		if err != nil {
 			return err
@@ -141,7 +155,7 @@ func (o Features) redisCommands(ctx context.Context, steps []step, addr string) 
 			o.add("redis", name+" without arguments: "+reply.String())
 		}
 	}
-	return errors.Join(gaps...)
+	return nil
 }
 
 // hasCommand reports whether a step has a command.

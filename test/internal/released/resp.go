@@ -91,7 +91,7 @@ func (c *redisConn) read() (r redisReply, err error) {
 		return r, err
 	}
 	r.kind, r.text = line[0], strings.TrimSuffix(line[1:], "\r\n")
-	if strings.IndexByte("+-:_", r.kind) >= 0 {
+	if strings.IndexByte("+-:,_", r.kind) >= 0 {
 		return r, nil
 	}
 	n, err := strconv.Atoi(r.text)
@@ -123,7 +123,7 @@ func (c *redisConn) read() (r redisReply, err error) {
 	return r, nil
 }
 
-// String returns the reply as +OK, -ERR …, :1, "text", =text for people, nil, [array], {map} or ~[set].
+// String returns the reply as +OK, -ERR …, :1, a fraction ,1.5, "text", =text for people, nil, [array], {map} or ~[set].
 func (r redisReply) String() string {
 	switch r.kind {
 	case '$':

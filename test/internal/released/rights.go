@@ -32,7 +32,7 @@ func Rights(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := startAlone(ctx, program, folder, "--engine", "memory", "--users", file)
+	n, err := StartAlone(ctx, program, folder, "--engine", "memory", "--users", file)
 	if err != nil {
 		return nil, err
 	}

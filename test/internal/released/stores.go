@@ -40,6 +40,9 @@ func Stores() []Store {
 	}
 }
 
+// TransactionsArchive is the name of the archive of one node that was killed during transactions across guarded keys.
+const TransactionsArchive = "transactions"
+
 // The files of an archive besides the data directories.
 const (
 	KeysFile    = "keys.json"    // the keys with their copies

@@ -72,7 +72,7 @@ func Access(ctx context.Context, program, folder, scratch string) (lines []strin
 	if err := errors.Join(cert("authority"), cert("node", "n1", "127.0.0.1")); err != nil {
 		return nil, err
 	}
-	n, err := startAlone(ctx, program, scratch, "--engine", "memory",
+	n, err := StartAlone(ctx, program, scratch, "--engine", "memory",
 		"--users", filepath.Join(folder, UsersFile), "--tls-ca", filepath.Join(scratch, "ca.pem"),
 		"--tls-cert", filepath.Join(scratch, "n1.pem"), "--tls-key", filepath.Join(scratch, "n1-key.pem"))
 	if err != nil {

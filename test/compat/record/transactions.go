@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
+)
+
+const (
+	// keyPairs is the number of concurrent transactions. With that many, most kills meet some of them before and some after the commit.
+	keyPairs = 16
+	// killAfter is the number of transactions of one pair after which the node is killed. By then the clients are out of step.
+	killAfter = 20
+	// maxKills limits the attempts to get both kinds of unfinished transactions.
+	maxKills = 50
+)
+
+// keyPair is two keys to which each transaction appends stepText. A transaction holds the first key, and commits at the last one.
+type keyPair struct{ held, last released.GuardedKey }
+
+const stepText = "step,"
+
+// recordTransactions packs the data directory of a node that was killed during transactions across guarded keys. At least one
+// has committed and still holds a key, and one holds a key and has not committed.
+func recordTransactions(ctx context.Context, program, scratch, archive string) error {
+	pairs := make([]keyPair, keyPairs)
+	for i := range pairs {
+		pairs[i].held = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/held")}
+		pairs[i].last = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/last")}
+	}
+	for attempt := range maxKills {
+		folder := filepath.Join(scratch, fmt.Sprint(attempt))
+		if err := killDuringTransactions(ctx, program, folder, pairs); err != nil {
+			return err
+		}
+		stored, err := readGuardedRecords(filepath.Join(folder, "n1"))
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(pairs, stored.isHalfWritten) || !slices.ContainsFunc(pairs, stored.isUndecided) {
+			continue
+		}
+		if err := describeOutcomes(ctx, program, folder, pairs); err != nil {
+			return err
+		}
+		return released.Pack(archive, folder)
+	}
+	return fmt.Errorf("none of %d kills has left both a committed and an undecided transaction", maxKills)
+}
+
+// killDuringTransactions starts a node with a client for each pair. The first client that ends kills the node.
+func killDuringTransactions(ctx context.Context, program, folder string, pairs []keyPair) error {
+	n, err := released.StartAlone(ctx, program, folder)
+	if err != nil {
+		return err
+	}
+	ended := make(chan error, len(pairs))
+	var clients sync.WaitGroup
+	for i := range pairs {
+		clients.Go(func() { ended <- pairs[i].appendSteps(ctx, n.Addr) })
+	}
+	err = <-ended // the other clients fail because of the kill
+	n.Close()
+	clients.Wait()
+	return err
+}
+
+func (p *keyPair) appendSteps(ctx context.Context, addr string) error {
+	for range killAfter {
+		if err := p.held.CommandForBoth(ctx, addr, &p.last, "APPEND", stepText); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describeOutcomes writes what the release reads after a restart. It uses a copy of the folder, because reads finish transactions.
+func describeOutcomes(ctx context.Context, program, folder string, pairs []keyPair) error {
+	copied := folder + "-copy"
+	if err := os.CopyFS(copied, os.DirFS(folder)); err != nil {
+		return err
+	}
+	n, err := released.StartAlone(ctx, program, copied)
+	if err != nil {
+		return err
+	}
+	defer n.Close()
+	var outcomes released.Guarded
+	for i := range pairs {
+		held, err := pairs[i].held.Read(ctx, n.Addr)
+		if err != nil {
+			return err
+		}
+		last, err := pairs[i].last.Read(ctx, n.Addr)
+		if err != nil {
+			return err
+		}
+		if changed := last.Changed(&held.Content); changed != "" {
+			return fmt.Errorf("%s differs from the other key of its transactions: %s", &held, changed)
+		}
+		outcomes.Keys = append(outcomes.Keys, held, last)
+	}
+	return outcomes.Write(folder)
+}
+
+// guardedRecords has the stored records of guarded keys, by the names of the keys. It is a storage.Examiner.
+type guardedRecords map[string][]byte
+
+// readGuardedRecords reads a data directory without changing it.
+func readGuardedRecords(dir string) (guardedRecords, error) {
+	records := guardedRecords{}
+	_, err := storage.Check(storage.Options{Dir: dir}, records, engines.Drivers()...)
+	return records, err
+}
+
+func (guardedRecords) Fault(storage.Fault) {} // describeOutcomes fails if the directory is damaged
+func (guardedRecords) Note(_, _ string)    {}
+func (guardedRecords) Progress(_, _ int64) {}
+
+func (r guardedRecords) Pair(key, value []byte) {
+	if core.IsGuardedKey(key) {
+		r[string(core.GuardedKeyAt(key).Bytes())] = bytes.Clone(value)
+	}
+}
+
+// steps returns how often stepText is in the stored value of a key, without the value that a hold has for it.
+func (r guardedRecords) steps(key []byte) int {
+	_, _, value, err := guarded.Inspect(r[string(key)])
+	if err != nil {
+		return 0 // the key has no record yet
+	}
+	return bytes.Count(value.Data, []byte(stepText))
+}
+
+// isHalfWritten reports whether a transaction has committed, but the held key still has its old value.
+func (r guardedRecords) isHalfWritten(p keyPair) bool {
+	return r.steps(p.held.Key) < r.steps(p.last.Key)
+}
+
+// isUndecided reports whether a transaction holds a key, and has not committed.
+func (r guardedRecords) isUndecided(p keyPair) bool {
+	// Beside the value, only a hold can bring this text into a record.
+	isHeld := bytes.Count(r[string(p.held.Key)], []byte(stepText)) > r.steps(p.held.Key)
+	return isHeld && !r.isHalfWritten(p)
+}
