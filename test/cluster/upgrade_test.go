@@ -30,6 +30,7 @@ type upgrade struct {
 	writers *writers        // nil if the release does not know what they use
 	guarded *guardedClients // nil if the release does not know guarded keys
 	rows    *rowClients     // nil if the release does not know rows
+	growing *growingKeys    // nil if the release does not know summaries
 }
 
 // How a node has ended.
@@ -262,6 +263,10 @@ func (u *upgrade) settle() {
 		u.rows.checkRanges()
 		u.rows.checkWatches()
 	}
+	if u.growing != nil {
+		u.growing.grow()
+		u.growing.check()
+	}
 }
 
 // typedFormat is the format of messages since which nodes know counters, sets and maps. All releases with
@@ -327,6 +332,9 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	if format >= rowsFormat {
 		u.startRows()
 	}
+	if format >= summariesFormat {
+		u.growing = newGrowingKeys(u)
+	}
 	if format >= typedFormat {
 		u.startWriters()
 	} else {
@@ -381,6 +389,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
+
+// TestUpgradeFromFifth does the same with the fifth release, which has no sorted sets and no log in front of pebble.
+func TestUpgradeFromFifth(t *testing.T) { upgradeAndBack(t, fifthProgram) }
 
 // TestUpgradeFromFourth does the same with the fourth release, which has no hidden lives and no limit of fallbacks.
 func TestUpgradeFromFourth(t *testing.T) { upgradeAndBack(t, fourthProgram) }
