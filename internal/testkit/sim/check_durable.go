@@ -81,11 +81,12 @@ func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result
 // checkFound checks that W nodes have all that a write has found, if its answer depends on that. It does so for a change of a
 // counter, set, map or expiry, even one without an effect, for a skipped write, and for a read with which a write may end.
 func (c durabilityChecker) checkFound(p *process, o *operation, r *core.Result) {
-	isNewCluster := c.plan.FirstFormat == 0 // older formats have no confirmations, and send parts of large keys
+	// Older formats have no confirmations, and send parts of large keys.
+	confirms := c.plan.FirstFormat == 0 || c.plan.FirstFormat >= core.FormatSummaries
 	switch {
 	case o.isSkipped(r):
-	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed && isNewCluster:
-	case o.op == core.OpUpdate && r.Outcome == core.Written && (isNewCluster || len(o.write.mints) == 0):
+	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed && confirms:
+	case o.op == core.OpUpdate && r.Outcome == core.Written && (confirms || len(o.write.mints) == 0):
 	default:
 		return
 	}
