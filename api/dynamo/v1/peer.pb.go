@@ -5240,7 +5240,9 @@ type Prepared struct {
 	// Age is the time in nanoseconds for which the owner has had the state, at least.
 	Age uint64 `protobuf:"varint,6,opt,name=age,proto3" json:"age,omitempty"`
 	// Lived is the age of the value at this owner in nanoseconds, if the value has a time to live.
-	Lived         uint64 `protobuf:"varint,7,opt,name=lived,proto3" json:"lived,omitempty"`
+	Lived uint64 `protobuf:"varint,7,opt,name=lived,proto3" json:"lived,omitempty"`
+	// Full says that the owner has no space for a larger value. From format 19 on.
+	Full          bool `protobuf:"varint,8,opt,name=full,proto3" json:"full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5324,6 +5326,13 @@ func (x *Prepared) GetLived() uint64 {
 	return 0
 }
 
+func (x *Prepared) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
 // Accept asks an owner to store a state, unless it has promised a higher ballot.
 type Accept struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -5333,7 +5342,10 @@ type Accept struct {
 	Ballot   uint64                 `protobuf:"varint,4,opt,name=ballot,proto3" json:"ballot,omitempty"`
 	State    []byte                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// Lived is the age of the value, for an owner that lacks it.
-	Lived         uint64 `protobuf:"varint,6,opt,name=lived,proto3" json:"lived,omitempty"`
+	Lived uint64 `protobuf:"varint,6,opt,name=lived,proto3" json:"lived,omitempty"`
+	// Uses_reserve says that a client's request has no majority without a full disk, which then
+	// stores the state in its reserve. From format 19 on.
+	UsesReserve   bool `protobuf:"varint,7,opt,name=uses_reserve,json=usesReserve,proto3" json:"uses_reserve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5408,6 +5420,13 @@ func (x *Accept) GetLived() uint64 {
 		return x.Lived
 	}
 	return 0
+}
+
+func (x *Accept) GetUsesReserve() bool {
+	if x != nil {
+		return x.UsesReserve
+	}
+	return false
 }
 
 // Accepted answers an Accept.
@@ -5740,7 +5759,10 @@ type AcceptedState struct {
 	Ballot   uint64                 `protobuf:"varint,3,opt,name=ballot,proto3" json:"ballot,omitempty"`
 	State    []byte                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// Lived is the same as in Prepared.
-	Lived         uint64 `protobuf:"varint,5,opt,name=lived,proto3" json:"lived,omitempty"`
+	Lived uint64 `protobuf:"varint,5,opt,name=lived,proto3" json:"lived,omitempty"`
+	// Pending says that the owner has promised a higher ballot. The ballot is 0 if it has accepted
+	// nothing yet. From format 19 on.
+	Pending       bool `protobuf:"varint,6,opt,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5808,6 +5830,13 @@ func (x *AcceptedState) GetLived() uint64 {
 		return x.Lived
 	}
 	return 0
+}
+
+func (x *AcceptedState) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
 }
 
 // Vote asks a member to vote on the next decision about the cluster. In the first round there is
@@ -7571,7 +7600,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06cleans\x18\x06 \x01(\bR\x06cleans\"\xae\x01\n" +
+	"\x06cleans\x18\x06 \x01(\bR\x06cleans\"\xc2\x01\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -7579,14 +7608,16 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\baccepted\x18\x04 \x01(\x04R\baccepted\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x10\n" +
 	"\x03age\x18\x06 \x01(\x04R\x03age\x12\x14\n" +
-	"\x05lived\x18\a \x01(\x04R\x05lived\"\xa6\x01\n" +
+	"\x05lived\x18\a \x01(\x04R\x05lived\x12\x12\n" +
+	"\x04full\x18\b \x01(\bR\x04full\"\xc9\x01\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
 	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x14\n" +
-	"\x05lived\x18\x06 \x01(\x04R\x05lived\"j\n" +
+	"\x05lived\x18\x06 \x01(\x04R\x05lived\x12!\n" +
+	"\fuses_reserve\x18\a \x01(\bR\vusesReserve\"j\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -7611,13 +7642,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
 	"\x10through_database\x18\x03 \x01(\rR\x0fthroughDatabase\x12\x18\n" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
-	"\x04done\x18\x05 \x01(\bR\x04done\"\x81\x01\n" +
+	"\x04done\x18\x05 \x01(\bR\x04done\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
 	"\x06ballot\x18\x03 \x01(\x04R\x06ballot\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12\x14\n" +
-	"\x05lived\x18\x05 \x01(\x04R\x05lived\"[\n" +
+	"\x05lived\x18\x05 \x01(\x04R\x05lived\x12\x18\n" +
+	"\apending\x18\x06 \x01(\bR\apending\"[\n" +
 	"\x04Vote\x12)\n" +
 	"\x06ballot\x18\x01 \x01(\v2\x11.dynamo.v1.BallotR\x06ballot\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x14\n" +

@@ -182,8 +182,8 @@ type Guarded struct {
 	After GuardedKey
 }
 
-// GuardedPage is the result of an OpGuardedList: the keys that exist, in the order of the store. It has each write that was
-// acknowledged before the request began, and perhaps writes whose outcome is unknown.
+// GuardedPage is the result of an OpGuardedList: the keys that exist, in the order of the store. It shows or omits each key
+// as a read during the request could.
 type GuardedPage struct {
 	Items   []GuardedItem
 	Through GuardedKey // the last key that the page covers; it need not be among the items, nor in their database

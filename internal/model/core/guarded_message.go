@@ -69,6 +69,7 @@ type (
 		State    []byte
 		Age      time.Duration // for how long the owner has had State, at least
 		Lived    time.Duration // the age of its value at this owner, if that has a TTL
+		Full     bool          // the owner has no space for a larger value; from FormatLines on
 	}
 
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
@@ -78,6 +79,9 @@ type (
 		Ballot Ballot
 		State  []byte
 		Lived  time.Duration // the age of its value, for an owner that lacks it
+		// UsesReserve says that a client's request has no majority without a full disk, which then stores the state in its
+		// reserve. It needs FormatLines.
+		UsesReserve bool
 	}
 	// Accepted answers an Accept.
 	Accepted struct {
@@ -117,6 +121,9 @@ type AcceptedState struct {
 	Ballot Ballot
 	State  []byte
 	Lived  time.Duration // as in Prepared
+	// Pending says that the owner has promised a higher ballot. Ballot is 0 if it has accepted nothing yet. Owners report both
+	// from FormatLines on.
+	Pending bool
 }
 
 func (*Propose) message()  {}

@@ -42,6 +42,8 @@ type Space struct {
 	// Allowance is the number of bytes that the shard may store until the next measurement, or
 	// UnlimitedSpace.
 	Allowance uint64
+	// Reserve is the higher limit that replaces Allowance for data without which a guarded key cannot be read.
+	Reserve uint64
 	// Measurement is the number of the measurement. A shard takes each Allowance once.
 	Measurement uint64
 }

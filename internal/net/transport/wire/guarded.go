@@ -43,9 +43,9 @@ func guardedSize(m core.Message) int {
 	case *core.Prepare:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes
 	case *core.Prepared:
-		return fixedBytes + flagBytes + 4*varintBytes + fieldBytes + len(m.State)
+		return fixedBytes + 2*flagBytes + 4*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return fixedBytes + flagBytes + 2*varintBytes
 	case *core.Erase:
@@ -55,7 +55,7 @@ func guardedSize(m core.Message) int {
 	case *core.Scanned:
 		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + flagBytes
 		for _, s := range m.States {
-			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + len(s.State)
+			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + flagBytes + len(s.State)
 		}
 		return size
 	}
@@ -82,12 +82,12 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
-			Lived: uint64(m.Lived),
+			Lived: uint64(m.Lived), Full: m.Full,
 		}}
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
-			Lived: uint64(m.Lived),
+			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve,
 		}}
 	case *core.Accepted:
 		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
@@ -150,7 +150,7 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 	}
 	for i, s := range m.States {
 		out.States[i] = &dynamov1.AcceptedState{
-			Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State, Lived: uint64(s.Lived),
+			Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State, Lived: uint64(s.Lived), Pending: s.Pending,
 		}
 	}
 	return out
@@ -264,14 +264,17 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
-		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived),
+		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived), Full: in.Full,
 	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
 }
 
 func accept(in *dynamov1.Accept) (core.Message, error) {
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
-	out := &core.Accept{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived)}
+	out := &core.Accept{
+		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
+		UsesReserve: in.UsesReserve,
+	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot), checkGuardedState(in.State))
 }
 
@@ -306,7 +309,9 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 		if err := cmp.Or(keyErr, checkBallots(s.Ballot), checkGuardedState(s.State)); err != nil {
 			return core.AcceptedState{}, fmt.Errorf("state %d of %d: %w", n, len(in.States), err)
 		}
-		return core.AcceptedState{Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived)}, nil
+		return core.AcceptedState{
+			Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived), Pending: s.Pending,
+		}, nil
 	})
 	return &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}, cmp.Or(throughErr, statesErr)
 }

@@ -63,9 +63,9 @@ func genGuarded(t *rapid.T) core.Message {
 		return &core.Prepare{Guard: guard, Key: genGuardedKey(t), First: min(a, b), Last: max(a, b)}
 	case 3:
 		age := time.Duration(rapid.Int64Min(0).Draw(t, "age"))
-		return &core.Prepared{Disk: disk, Granted: yes, Promised: a, Accepted: b, State: genBytes(t, "state"), Age: age}
+		return &core.Prepared{Disk: disk, Granted: yes, Promised: a, Accepted: b, State: genBytes(t, "state"), Age: age, Full: yes}
 	case 4:
-		return &core.Accept{Guard: guard, Key: genGuardedKey(t), Ballot: a, State: genBytes(t, "state")}
+		return &core.Accept{Guard: guard, Key: genGuardedKey(t), Ballot: a, State: genBytes(t, "state"), UsesReserve: yes}
 	case 5:
 		return &core.Accepted{Disk: disk, Granted: yes, Promised: a}
 	case 6:
@@ -76,7 +76,7 @@ func genGuarded(t *rapid.T) core.Message {
 	}
 	m := &core.Scanned{Disk: disk, Through: genGuardedAfter(t), Done: yes}
 	for range rapid.IntRange(0, 3).Draw(t, "states") {
-		m.States = append(m.States, core.AcceptedState{Key: genGuardedKey(t), Ballot: genGuardedBallot(t), State: genBytes(t, "state")})
+		m.States = append(m.States, core.AcceptedState{Key: genGuardedKey(t), Ballot: genGuardedBallot(t), State: genBytes(t, "state"), Pending: yes})
 	}
 	return m
 }
@@ -102,12 +102,12 @@ func guardedSamples() []core.Message {
 		},
 		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true},
-		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4},
-		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2},
+		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},
+		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3}}, Through: key, Done: true},
+		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true},
 	}
 }
 
