@@ -29,7 +29,7 @@ func newGauge(o *Options) gauge {
 // measure handles a new measurement. The shards get it only if it changes what they may store.
 func (g *gauge) measure(m core.SpaceReport) {
 	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need})
-	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards}
+	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards, Reserve: g.space.Reserve() / g.shards}
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && m.Left/2 <= full
 	if next.Allowance > ampleSpace {
@@ -39,7 +39,7 @@ func (g *gauge) measure(m core.SpaceReport) {
 	if sameState && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace {
 		return
 	}
-	if sameState && next.State == core.SpaceFull {
+	if sameState && next.Reserve == 0 && g.current.Reserve == 0 { // the shards may store nothing
 		return
 	}
 	g.measurements++

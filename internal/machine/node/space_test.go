@@ -51,6 +51,16 @@ func TestSpaceIsDividedAmongShards(t *testing.T) {
 	}
 }
 
+// A full node leaves half of its threshold to the engine, and its shards learn how much of the other half is left.
+func TestReserveFollowsTheMeasurements(t *testing.T) {
+	c, _ := newServingControl(t, setThresholds)
+	for _, step := range []struct{ left, reserve uint64 }{{9 * mib, 2 * mib}, {7 * mib, mib}, {4 * mib, 0}, {7 * mib, mib}} {
+		if v := measure(c, step.left); v == nil || v.Space.Reserve != step.reserve {
+			t.Errorf("%d bytes left: the shards get no view with a reserve of %d", step.left, step.reserve)
+		}
+	}
+}
+
 // With more free space than the shards can use, new measurements cause no new views.
 func TestAmpleSpaceCausesNoViews(t *testing.T) {
 	c, _ := newServingControl(t, func(*node.Options) {})

@@ -48,6 +48,11 @@ func (r *Replica) Reserve(key core.GuardedKey, bytes int, needed func() bool) bo
 	return true
 }
 
+// FitsReserve reports whether so many bytes fit into the space that a full node has left for reads of guarded keys.
+func (r *Replica) FitsReserve(bytes int) bool {
+	return r.space.used+r.space.usedBefore+uint64(bytes) <= r.space.Reserve
+}
+
 // SpaceRefusals returns how often data was refused for lack of space since the start.
 func (r *Replica) SpaceRefusals() uint64 { return r.space.refused }
 

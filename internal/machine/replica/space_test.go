@@ -101,6 +101,18 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 	}
 }
 
+func TestStoredBytesUseUpTheReserve(t *testing.T) {
+	h := newHarness(t)
+	const size = 6000
+	h.SetSpace(&core.Space{State: core.SpaceFull, Reserve: 10_000, Measurement: 1})
+	key := core.NewGuardedKey(1, core.NewKey("k"))
+	for i, want := range []bool{true, false} {
+		if got := h.Reserve(key, size, func() bool { return h.FitsReserve(size) }); got != want {
+			t.Errorf("record %d is stored: %v", i, got)
+		}
+	}
+}
+
 // TestAllowance checks that a replica stores no more than its allowance before the next
 // measurement.
 func TestAllowance(t *testing.T) {

@@ -23,6 +23,10 @@ const (
 	// minLowShare is the minimum distance of the low threshold from the full one: 1/2
 	// of the full one, so that an operator has time to react.
 	minLowShare = 2
+
+	// maxUntouched limits the free space that Reserve leaves to the engine. It is half of
+	// the default full threshold.
+	maxUntouched = 1 << 30
 )
 
 // Threshold is an amount of free space: Bytes or a share of the total size, whichever
@@ -100,4 +104,15 @@ func (g *Gauge) Available() uint64 {
 		return g.last.Left - full
 	}
 	return 0
+}
+
+// Reserve is Available for data that even a full node must store. It leaves half of the
+// full threshold free, because a node stops when its disk has no space at all.
+func (g *Gauge) Reserve() uint64 {
+	_, full := g.Thresholds()
+	untouched := min(full/2, maxUntouched)
+	if g.last.Left <= untouched {
+		return 0
+	}
+	return g.last.Left - untouched
 }
