@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -65,6 +66,41 @@ func TestAbandonedTransaction(t *testing.T) {
 		if bad := c.at("x").mustRead("de", want); bad != "" {
 			t.Errorf("step %d: %s", kind, bad)
 		}
+	}
+}
+
+// A transaction has committed, but its last key does not answer the node that wants to end its hold.
+func TestHoldOutlastsAFailedDecision(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.begin(incrementBoth).before(core.InstallStep)
+	a := c.nodes["a"]
+	var code core.Code
+	c.step("a", func(now core.Now, out *core.Out) {
+		key := core.NewGuardedKey(1, core.NewKey("x"))
+		a.endHold(now, key, c.stored("a", "x").hold, out, func(_ core.Now, answer *core.Proposed, _ *core.Out) { code = answer.Code })
+	})
+	c.Queue = nil
+	c.run("abc", peercall.AnswerTime+time.Second)
+	if code != core.CodeTimeout {
+		t.Errorf("the attempt to end the hold has the code %v", code)
+	}
+	c.want("1", "1")
+}
+
+// A copy of a step of the first transaction arrives while the second one holds the key.
+func TestLateStepLeavesAnotherHold(t *testing.T) {
+	for _, kind := range []core.StepKind{core.InstallStep, core.ReleaseStep} {
+		c := newCluster(t, "abc")
+		first := c.begin(incrementBoth).before(core.InstallStep)
+		late := &core.GuardedStep{Kind: kind, ID: c.stored("a", "x").hold.id}
+		first.finish()
+		second := c.begin(incrementBoth).before(core.CommitStep)
+		c.await(c.at("x").submit("a", &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Step: late}}))
+		if c.stored("a", "x").hold == nil {
+			t.Errorf("step %d has ended the hold of another transaction", kind)
+		}
+		second.finish()
+		c.want("2", "2")
 	}
 }
 
