@@ -117,6 +117,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 	answer := &core.Prepared{
 		Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state,
 		Age: m.ageOf(now, &v.record), Lived: m.lived(now, &v.record),
+		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatLines,
 	}
 	m.reply(now, e, answer, v.batch, out)
 }
@@ -133,7 +134,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest():
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
-	case !m.space.Reserve(q.Key, len(q.State), func() bool { return fitsFullDisk(v.state, &next) }):
+	case !m.space.Reserve(q.Key, len(q.State), func() bool { return fitsFullDisk(v.state, &next) || m.fitsReserve(q) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		promised := v.highest()
@@ -145,19 +146,6 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
 	}
-}
-
-// fitsFullDisk reports whether a full disk accepts the next state in place of its own: a delete, a value that is no larger, or the
-// end of a hold, but no new hold.
-func fitsFullDisk(stored []byte, next *state) bool {
-	own, _ := decodeState(stored)
-	switch {
-	case own.hold != nil && next.hold == nil:
-		return true
-	case next.hold != nil && (own.hold == nil || own.hold.id != next.hold.id):
-		return false
-	}
-	return !next.value.Exists() || own.value.Exists() && len(next.value.Data) <= len(own.value.Data)
 }
 
 // store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
@@ -253,14 +241,25 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	first, last := g.Range(e.Partition)
 	answer.Through = m.records.scan(first, last, q.After, q.Bounded().Limit, out, func(key core.GuardedKey, r record) {
 		wanted := (q.Database == 0 || key.Database() == q.Database) && bytes.HasPrefix(key.Bytes(), q.Prefix)
-		if !wanted || r.accepted == 0 || r.since != t.since && !salvages {
+		pending := r.promised > r.accepted && m.view.Agreed >= core.FormatLines
+		isBlank := r.accepted == 0 && !pending
+		if !wanted || isBlank || r.since != t.since && !salvages {
 			return
 		}
 		if !q.Data {
 			r.state = withoutData(r.state)
 		}
-		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r)})
+		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r), Pending: pending})
 	})
 	answer.Done = answer.Through.IsZero()
-	m.reply(now, e, answer, 0, out)
+	m.reply(now, e, answer, m.scannedBatch(), out)
+}
+
+// scannedBatch returns the batch that must be durable before the answer to a scan, or 0. The scan may have found votes that were
+// cast while it waited, and a list counts them.
+func (m *Machine) scannedBatch() uint64 {
+	if bug.On(bug.GuardedListVolatile) {
+		return 0
+	}
+	return m.records.pending()
 }

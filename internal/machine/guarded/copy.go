@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -95,7 +96,8 @@ func (c *copier) settle(now core.Now, out *core.Out) {
 		needed = 1
 	}
 	silent := slices.ContainsFunc(c.voters, func(v voter) bool { return !hasVoted(&v) && c.m.isMember(v.node) })
-	switch {
+	switch own := c.find(c.m.config.Self); {
+	case own != nil && own.answer == awaited: // an owner that stays must check its own states too; see mayBeOutbid
 	case c.count(old, hasVoted) >= needed, c.guard.Forced && !silent:
 		c.store(now, out)
 	case !c.has(awaited):
@@ -118,12 +120,20 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	m, bytes := c.m, admission.MessageCost
 	for _, s := range c.merged() {
 		v, votes := m.load(s.Key, out)
-		if votes && (s.Ballot <= v.accepted || s.Ballot < v.promised && bug.On(bug.GuardedCopyRefused)) {
+		unconfirmed := c.mayBeOutbid(s)
+		isStored := s.Ballot == v.accepted
+		isNeeded := s.Ballot > v.accepted || isStored && unconfirmed
+		if votes && (!isNeeded || s.Ballot < v.promised && bug.On(bug.GuardedCopyRefused)) {
 			continue
 		}
-		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return false }) {
+		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return isStored }) {
 			c.wake(now, out)
 			return
+		}
+		if unconfirmed {
+			// A majority of the next owners may have this state, although no round has decided it. With a higher
+			// promise, a read does not count this record, and takes a whole round.
+			v.promised = max(v.promised, min(s.Ballot+1, math.MaxInt64))
 		}
 		m.store(now, &v.record, &s, out)
 		m.counters.Copied++
@@ -143,6 +153,16 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	if c.durable != 0 || len(c.left) == 0 {
 		m.pool.Release(now.Mono, &c.slot)
 	}
+}
+
+// mayBeOutbid reports whether an old owner that has not answered may have accepted a higher ballot, whose round has missed a state.
+func (c *copier) mayBeOutbid(s core.AcceptedState) bool {
+	if bug.On(bug.GuardedCopyDecides) {
+		return false
+	}
+	old := c.guard.Live[0]
+	confirmations := c.count(old, func(v *voter) bool { return c.confirms(v, s) })
+	return s.Ballot != 0 && confirmations < old.Sources(c.partition)
 }
 
 // wake gives up the present page for now.

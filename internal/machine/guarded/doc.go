@@ -14,9 +14,11 @@
 //	recovery.go     ends the holds and receipts that a transaction has left
 //	lifetime.go     when a value with a TTL expires
 //	acceptor.go     the votes of an owner
+//	space.go        what rounds and owners do with full disks
 //	records.go      its records on disk
 //	clock.go        the clock by which its values age, and the numbers of its votes
-//	page.go         a part of a partition from several owners, for lists and for the next two
+//	page.go         a part of a partition from several owners, for the next three
+//	list.go         a client's list of keys
 //	copy.go         a new owner copies its partitions
 //	catchup.go      an owner gets the writes that it has missed
 //	sweep.go        expired values and unneeded records are removed

@@ -35,14 +35,17 @@ type cluster struct {
 
 type node struct {
 	*Machine
-	store *coretest.Disk
-	view  core.View
-	skew  time.Duration
-	freed int // the sum of Frees, less what was written
-	full  bool
+	store       *coretest.Disk
+	view        core.View
+	skew        time.Duration
+	freed       int // the sum of Frees, less what was written
+	full        bool
+	reserveUsed bool // a full node has no reserve left
 }
 
 func (n *node) Reserve(_ core.GuardedKey, _ int, needed func() bool) bool { return !n.full || needed() }
+func (n *node) HasSpace() bool                                            { return !n.full }
+func (n *node) FitsReserve(int) bool                                      { return !n.reserveUsed }
 
 func newCluster(t *testing.T, owners string) *cluster {
 	t.Helper()

@@ -35,6 +35,10 @@ type Config struct {
 type Space interface {
 	// Reserve reports whether a record of about so many bytes may be written. On a full disk it asks needed.
 	Reserve(key core.GuardedKey, bytes int, needed func() bool) bool
+	// HasSpace reports whether the disk is not full.
+	HasSpace() bool
+	// FitsReserve reports whether a full disk can still store so many bytes, and leave enough to its engine.
+	FitsReserve(bytes int) bool
 }
 
 // Machine has the guarded keys of one shard.

@@ -347,7 +347,7 @@ func TestListAndCopyGoPageByPage(t *testing.T) {
 	found, pages := 0, 0
 	for page := new(core.GuardedPage); !page.Done; pages++ {
 		r := c.submit("d", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{After: page.Through}, List: &core.ListOptions{}})
-		if c.Deliver(among("de")); !r.won() {
+		if c.run("de", time.Second); !r.won() {
 			t.Fatal(r.Code)
 		}
 		page = r.GuardedPage

@@ -27,6 +27,7 @@ type voter struct {
 	disk   uint64      // with which it has answered
 	ballot core.Ballot // that it has accepted
 	quiet  bool        // it has promised no higher one
+	full   bool        // it has promised, but has no space for a larger value
 	// began is that of the state that it has accepted, and lived the age of the value there.
 	began uint64
 	lived time.Duration

@@ -39,6 +39,7 @@ type proposal struct {
 	code     core.Code // of its execution in the present round
 	version  uint64
 	admitted bool // it has come before the present reservation
+	lastTry  bool // one of its rounds has failed for lack of space
 }
 
 // onlyReads reports whether a single question can answer the proposal.
@@ -58,6 +59,8 @@ type rounds struct {
 	running []*proposal // their answers depend on the present question
 	step    step
 	tries   int // that have failed in a row
+	// needsFullDisk says that one of these tries has failed because a full disk had refused it.
+	needsFullDisk bool
 
 	highest     core.Ballot    // the highest promise that this node knows
 	first, last core.Ballot    // of the present round, which proposes with the last one
@@ -195,13 +198,21 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		}
 		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
 		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
-		hasRecord := r.exists || own.promised != 0
-		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
-			addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists())
-			return p.done != nil || p.Step.CleansUp() || addsNothing
-		})
+		question.Cleans = r.cleans(&own)
 	}
 	r.ask(now, question, len(own.state), out)
+}
+
+// cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
+func (r *rounds) cleans(own *vote) bool {
+	if r.needsFullDisk && valueIn(own.state).Exists() { // the full disk has missed a lock, which its holder may want to renew
+		return true
+	}
+	hasRecord := r.exists || own.promised != 0
+	return slices.ContainsFunc(r.waiting, func(p *proposal) bool {
+		addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists())
+		return p.done != nil || p.Step.CleansUp() || addsNothing
+	})
 }
 
 // notePromise remembers why an owner has refused a round, so that the next ones begin above. A round that wins with the
@@ -256,6 +267,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 			break
 		}
 		v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, headOf(a.State).began, a.Lived
+		v.full = a.Full
 		if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
 			r.found, r.next = a, headOf(a.State)
 			r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
@@ -284,7 +296,7 @@ func (r *rounds) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // settle goes on when the present question has a majority, or can get none.
 func (r *rounds) settle(now core.Now, out *core.Out) {
-	switch won := r.majority(hasVoted); {
+	switch won := r.hasWon(); {
 	case won && (r.step == accepting || !r.mayExpire(now)):
 		r.advance(now, out)
 	case !r.majority(mayVote):
@@ -293,6 +305,9 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+now.Mono-r.asked+r.m.usual+firstPause<<min(r.tries, 8)))
 	}
 }
+
+// hasWon reports whether the present question has the votes that the round needs.
+func (r *rounds) hasWon() bool { return r.majority(hasVoted) && !r.awaitsSpace() }
 
 // advance ends a question that has a majority.
 func (r *rounds) advance(now core.Now, out *core.Out) {
@@ -370,7 +385,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	}
 	r.checkNext(found)
 	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
-	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext()}
+	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext(), UsesReserve: r.usesReserve()}
 	question.Lived, _ = r.ages()
 	r.ask(now, question, len(question.State), out)
 }
@@ -380,6 +395,9 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	switch {
 	case p.Step.CleansUp():
 		p.code, p.version = r.next.cleanUp(p.Step, version), version
+	case r.lacksSpaceFor(p):
+		p.code = core.CodeStorageFull
+		return false
 	case p.Write != nil:
 		p.code, p.version = r.next.write(p.start, p.Propose, version)
 	default:
@@ -455,7 +473,9 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	if !slices.ContainsFunc(r.waiting, m.endsTurn) {
 		r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool { return m.holds(now, p) })
 	}
-	r.running, r.tries = nil, 0
+	r.running = nil
+	r.tries = 0
+	r.needsFullDisk = false
 	r.begin(now, true, out)
 }
 
@@ -490,12 +510,20 @@ func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
 // retry gives up the present question. The proposals are executed again, which finds their outcomes if the owners have
 // accepted them after all.
 func (r *rounds) retry(now core.Now, out *core.Out) {
-	if code := r.obstacle(); code != core.CodeOK {
+	code := r.obstacle()
+	if code == core.CodeStorageFull {
+		r.needsFullDisk = true
+		r.refuseForSpace(now, out)
+		return
+	}
+	if code != core.CodeOK {
 		r.fail(now, code, out)
 		return
 	}
 	if r.has(outbid) {
 		r.m.counters.Conflicts++
+	} else if r.has(full) { // the owners with space are slow, or have no vote
+		r.needsFullDisk = true
 	}
 	maxPause := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), lastPause)
 	r.tries++
@@ -512,7 +540,7 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	switch {
 	case r.step == pausing:
 		r.begin(now, true, out)
-	case r.majority(hasVoted): // it has waited for a further age
+	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)
 	default:
 		for _, v := range r.voters {

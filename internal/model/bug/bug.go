@@ -499,6 +499,12 @@ const (
 	GuardedLossUnstored Bug = "guarded-loss-unstored"
 	// GuardedReadUndecided: a read answers with the newest state although no majority has it.
 	GuardedReadUndecided Bug = "guarded-read-undecided"
+	// GuardedListUndecided: a list shows or omits a key by its newest state, although no majority has decided that.
+	GuardedListUndecided Bug = "guarded-list-undecided"
+	// GuardedListVolatile: an owner shows a list states that are not durable.
+	GuardedListVolatile Bug = "guarded-list-volatile"
+	// GuardedCopyDecides: the copy of an undecided state counts as a vote for it.
+	GuardedCopyDecides Bug = "guarded-copy-decides"
 	// GuardedEndUnstored: a read shows a value as expired without deciding that.
 	GuardedEndUnstored Bug = "guarded-end-unstored"
 	// RangeWithoutTombstones: owners leave deleted rows out of a range.

@@ -130,6 +130,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
 		bug.GuardedEndUnstored, bug.GuardedWrongClock, bug.GuardedYoungDisk, bug.GuardedVoteEarly, bug.GuardedWallTTL,
 		bug.GuardedForgetPromise, bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
+		bug.GuardedListVolatile, bug.GuardedCopyDecides,
 	}
 	source, err := os.ReadFile("../../model/bug/bug.go")
 	if err != nil {
@@ -223,6 +224,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
+		{bug.GuardedListUndecided, 40, linearizable, nil},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -71,7 +72,7 @@ func formatOf(m core.Message) core.Format {
 		return core.FormatSummaries
 	}
 	switch m := m.(type) {
-	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
+	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan, *core.Prepared, *core.Scanned:
 		return guardedFormatOf(m)
 	case *core.Forwarded:
 		if m.Result.Found != nil && m.Result.Found.At != 0 {
@@ -114,14 +115,25 @@ func formatOf(m core.Message) core.Format {
 	return 0
 }
 
-// guardedFormatOf is formatOf for a request about guarded keys.
+// guardedFormatOf is formatOf for a message about guarded keys.
 func guardedFormatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose:
 		if m.Step != nil || m.Write != nil && (m.Write.Value.Time != 0 || sortedset.Is(m.Write.Value.Type, m.Write.Value.Data)) {
 			return core.FormatTransactions
 		}
+	case *core.Prepared:
+		if m.Full {
+			return core.FormatLines
+		}
+	case *core.Scanned:
+		if slices.ContainsFunc(m.States, func(s core.AcceptedState) bool { return s.Pending }) {
+			return core.FormatLines
+		}
 	case *core.Accept:
+		if m.UsesReserve {
+			return core.FormatLines
+		}
 		if guarded.NeedsTransactions(m.State) {
 			return core.FormatTransactions
 		}

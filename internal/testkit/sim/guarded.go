@@ -214,7 +214,7 @@ func (g *guardedRun) newValue() core.GuardedValue {
 func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedValue) *guardedCall {
 	call, value := &guardedCall{key: k, op: core.OpGuardedWrite}, g.newValue()
 	switch n := rng.IntN(100); {
-	case n < 25:
+	case n < 20:
 		call.op = core.OpGuardedGet
 	case n < 28:
 		call.op = core.OpGuardedList

@@ -113,7 +113,7 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case r.Guarded != nil:
 			e.seen = *r.Guarded
 			all = append(all, e)
-		case r.GuardedPage != nil && !k.expires && isSettled(k, c):
+		case r.GuardedPage != nil && covers(r.GuardedPage, k.key()): // a list must show or omit the key as a read would
 			g.stats.Lists++
 			if i := slices.IndexFunc(r.GuardedPage.Items, func(it core.GuardedItem) bool { return it.Key.Compare(k.key()) == 0 }); i >= 0 {
 				e.seen = r.GuardedPage.Items[i].Value
@@ -124,19 +124,9 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 	return append(all, effect{kind: lastStep, from: end + 1, until: end + 2})
 }
 
-// isSettled reports whether a list must show what a read would: no write was undecided while it ran.
-func isSettled(k *guardedKey, list *guardedCall) bool {
-	var acknowledged, undecided uint64
-	for _, c := range k.calls {
-		switch {
-		case c.began > list.ended || len(c.versions) == 0:
-		case c.result.Outcome == core.Written && c.ended < list.began:
-			acknowledged = max(acknowledged, c.result.Guarded.Version)
-		default:
-			undecided = max(undecided, slices.Max(c.versions))
-		}
-	}
-	return undecided <= acknowledged
+// covers reports whether the first page of a partition reaches a key.
+func covers(page *core.GuardedPage, key core.GuardedKey) bool {
+	return page.Done || key.Compare(page.Through) <= 0
 }
 
 // apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time

@@ -1,0 +1,195 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// maxListReads limits the keys that one page reads one by one. These reads pass no limiter, and each can take a whole round.
+const maxListReads = 32
+
+// listing is a client's request for a page of keys. It scans the owners, and then reads each key that their answers leave open.
+type listing struct {
+	page
+	request    *core.Request
+	tries      int
+	items      []core.GuardedItem // of the result; those without a value are left out at the end
+	reads      int                // that have not ended
+	awaitsRest bool               // a majority has answered the scan, and the other owners get a moment
+}
+
+// list starts an OpGuardedList.
+func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
+	q.Deadline = min(q.Deadline, now.Mono+id.MaxMessageAge)
+	l := &listing{request: q}
+	l.m, l.onAnswer, l.partition = m, l.settle, m.view.ReadLayout().At(q.Position())
+	m.clients++
+	l.scan(now, out)
+}
+
+func (l *listing) wake(now core.Now, out *core.Out) {
+	if l.awaitsRest {
+		l.collect(now, l.merged(), out)
+		return
+	}
+	l.scan(now, out)
+}
+
+// scan begins the page, or begins it again.
+func (l *listing) scan(now core.Now, out *core.Out) {
+	m, q := l.m, l.request
+	m.start(l)
+	l.reset(q.Guarded.After)
+	l.items = nil
+	l.reads = 0
+	switch g := m.view.Guard; {
+	case now.Mono >= q.Deadline:
+		l.end(core.Result{Code: core.CodeTimeout}, out)
+	case !m.reachesMajority(l.partition):
+		l.end(core.Result{Code: core.CodeNoMajority}, out)
+	case g == nil:
+		m.askForGuard(now, out)
+		m.wakeAt(&l.ticket, min(now.Mono+lastPause, q.Deadline))
+	default:
+		question := &core.Scan{Guard: g.Name, After: l.after, Database: q.Guarded.Database, ListOptions: q.List.Bounded()}
+		wait := m.ask(now, &l.ticket, &l.poll, g.Live, question, core.MaxListBytes, l.tries, out)
+		m.wakeAt(&l.ticket, min(now.Mono+wait, q.Deadline))
+		l.tries++
+	}
+}
+
+// askForGuard asks for the first guard. Only the first datacentre decides on it, and hears of the need by a read of any key.
+func (m *Machine) askForGuard(now core.Now, out *core.Out) {
+	m.need(now, 1)
+	if l := m.view.ReadLayout(); l != nil && len(m.view.OtherDatacentres) > 0 && m.view.Agreed >= core.FormatGuarded {
+		read := &core.Propose{Key: core.NewGuardedKey(core.DefaultDatabase, core.NewKey("-"))}
+		p := l.At(read.Key.Position())
+		for _, n := range m.view.OtherDatacentres[0].Layouts.Newest().Owners(p) {
+			m.send(core.NewReqID(m.config.Shard, core.MachineGuarded, 0, 0), n, p, now.Mono+lastPause, read, out)
+		}
+	}
+}
+
+func (l *listing) settle(now core.Now, out *core.Out) {
+	switch {
+	case l.majority(hasVoted):
+		l.collectOrWait(now, out)
+	case l.obstacle() != core.CodeOK:
+		l.end(core.Result{Code: l.obstacle()}, out)
+	case !l.majority(mayVote):
+		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
+	}
+}
+
+// collectOrWait goes on after a majority has answered the scan.
+func (l *listing) collectOrWait(now core.Now, out *core.Out) {
+	states := l.merged()
+	if l.has(awaited) && slices.ContainsFunc(states, l.isUndecided) {
+		// One of the answers may come from an owner that has missed many writes. A further answer saves a round for each.
+		l.awaitsRest = true
+		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+minPatience+l.m.longestTrip(l.partition)))
+		return
+	}
+	l.collect(now, states, out)
+}
+
+// collect takes the items from the newest states, and starts the reads.
+func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.Out) {
+	l.awaitsRest = false
+	l.m.start(l) // further answers of owners do not count
+	l.m.wakeAt(&l.ticket, l.request.Deadline)
+	for _, s := range states {
+		switch v := valueIn(s.State); {
+		case holdIn(s.State) != nil: // its transaction may have committed
+			l.read(now, s.Key, out)
+		case needsWallClock(v) && l.m.clockCode(now) == core.CodeWrongClock:
+			l.end(core.Result{Code: core.CodeWrongClock}, out)
+			return
+		case l.needsDecision(now, s, v):
+			l.read(now, s.Key, out)
+		case v.Exists() && !isExpired(v, s.Lived, now.Wall):
+			l.items = append(l.items, core.GuardedItem{Key: s.Key, Value: l.shown(v)})
+		}
+		if l.reads == maxListReads {
+			l.through = s.Key
+			break
+		}
+	}
+	l.endIfComplete(out)
+}
+
+// needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
+// that only looks deleted or expired, and its value could return.
+func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *core.GuardedValue) bool {
+	if bug.On(bug.GuardedListUndecided) {
+		return false
+	}
+	if needsWallClock(v) && l.m.clockCode(now) != core.CodeOK { // this node cannot tell whether the value has expired
+		return true
+	}
+	return l.isUndecided(s) || isExpired(v, l.highestAge(s), now.Wall)
+}
+
+// isUndecided reports whether the answers lack a majority for a state.
+func (l *listing) isUndecided(s core.AcceptedState) bool {
+	return !l.majority(func(v *voter) bool { return l.confirms(v, s) })
+}
+
+// highestAge returns the highest age that an owner has reported for the value in a state.
+func (l *listing) highestAge(s core.AcceptedState) (age time.Duration) {
+	for _, v := range l.voters {
+		if own := l.stateAt(v.node, s.Key); own.Ballot == s.Ballot {
+			age = max(age, own.Lived)
+		}
+	}
+	return age
+}
+
+// read adds an item, and starts to read its value.
+func (l *listing) read(now core.Now, key core.GuardedKey, out *core.Out) {
+	i := len(l.items)
+	try := l.id
+	l.items = append(l.items, core.GuardedItem{Key: key})
+	l.reads++
+	l.m.request(now, key, nil, out, func(now core.Now, a *core.Proposed, out *core.Out) {
+		switch {
+		case l.id != try: // the list has ended, or has begun again
+		case isResult(a.Code):
+			l.reads--
+			l.items[i].Value = l.shown(&a.Value)
+			l.endIfComplete(out)
+		case a.Code == core.CodeNotReady, a.Code == core.CodeTimeout: // the list may have time for another try
+			l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
+		default:
+			l.end(core.Result{Code: a.Code}, out)
+		}
+	})
+}
+
+// shown returns what the list shows of a value.
+func (l *listing) shown(v *core.GuardedValue) core.GuardedValue {
+	item := core.GuardedValue{Type: v.Type, Expires: v.Expires, Version: v.Version}
+	if l.request.List.Data {
+		item.Data = v.Data
+	}
+	return item
+}
+
+func (l *listing) endIfComplete(out *core.Out) {
+	if l.reads == 0 {
+		items := slices.DeleteFunc(l.items, func(item core.GuardedItem) bool { return !item.Value.Exists() })
+		l.end(core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
+	}
+}
+
+func (l *listing) end(result core.Result, out *core.Out) {
+	l.m.end(&l.ticket)
+	l.m.clients--
+	l.m.finish(l.request, result, out)
+}
+
+func (l *listing) abandon(out *core.Out) { l.end(core.NotExecuted(core.CodeStopped), out) }

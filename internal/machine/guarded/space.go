@@ -1,0 +1,99 @@
+package guarded
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// A key can be read only when a majority stores its newest state. Two rules keep it readable if each majority has a full disk:
+//
+//   - A round refuses the writes that need space before any owner stores them.
+//   - A full disk stores a state that it has missed in its reserve, after a client's request has failed once without that.
+
+// voteTries is for how many tries a write waits for an owner that refuses to vote, before it fails for the full disk of another one.
+// The pauses between them give that owner the time to learn a new guard.
+const voteTries = 6
+
+// fitsFullDisk reports whether a full disk accepts the next state in place of its own: a delete, a value that is no larger, or the
+// end of a hold, but no new hold.
+func fitsFullDisk(stored []byte, next *state) bool {
+	own, _ := decodeState(stored)
+	switch {
+	case own.hold != nil && next.hold == nil:
+		return true
+	case next.hold != nil && (own.hold == nil || own.hold.id != next.hold.id):
+		return false
+	}
+	return !isLarger(&next.value, &own.value)
+}
+
+// fitsReserve reports whether a full disk accepts a state that needs space.
+func (m *Machine) fitsReserve(q *core.Accept) bool {
+	return q.UsesReserve && m.space.FitsReserve(len(q.State))
+}
+
+// needsSpace reports whether a full disk that stores a value would refuse the result of the proposal.
+func (p *proposal) needsSpace(stored *core.GuardedValue) bool {
+	return p.Write != nil && (p.Step.Is(core.HoldStep) || isLarger(&p.Write.Value, stored))
+}
+
+// isLarger reports whether a value needs more space than the stored one.
+func isLarger(next, stored *core.GuardedValue) bool {
+	return next.Exists() && (!stored.Exists() || len(next.Data) > len(stored.Data))
+}
+
+// hasSpace reports whether the owners that have promised, and whose disks are not full, are a majority.
+func (r *rounds) hasSpace() bool {
+	return r.majority(func(v *voter) bool { return hasVoted(v) && !v.full })
+}
+
+// awaitsSpace reports whether a round that has a majority of promises needs a further one for a write, and may still get it.
+func (r *rounds) awaitsSpace() bool {
+	if r.step != preparing || r.hasSpace() {
+		return false
+	}
+	mayStore := func(v *voter) bool {
+		if v.answer == refused {
+			return r.tries < voteTries
+		}
+		return isReached(v) && v.answer != full && !v.full
+	}
+	found := valueIn(r.found.State)
+	return r.majority(mayStore) && slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.needsSpace(found) })
+}
+
+// lacksSpaceFor reports whether only a minority would accept the result of a proposal. Each later read would have to complete it.
+func (r *rounds) lacksSpaceFor(p *proposal) bool {
+	if p.Write == nil || r.hasSpace() {
+		return false
+	}
+	loses := p.isPlainWrite() && !p.Write.Holds(&r.next.value)
+	return !loses && p.needsSpace(valueIn(r.found.State))
+}
+
+// refuseForSpace ends the proposals that fail because each majority has a full disk. The others get one more try: they may only
+// have shared the round with a write, or need the reserve.
+func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
+	own, _ := r.m.load(r.key, out)
+	stored := valueIn(own.state)
+	proposals := slices.Concat(r.running, r.waiting)
+	r.running = nil
+	r.waiting = nil
+	for _, p := range proposals {
+		if p.done != nil || p.lastTry || p.needsSpace(stored) {
+			r.m.answer(now, p, core.Proposed{Code: core.CodeStorageFull}, out)
+			continue
+		}
+		p.lastTry = true
+		r.waiting = append(r.waiting, p)
+	}
+	r.begin(now, true, out)
+}
+
+// usesReserve reports whether full disks should accept the present round, whatever space it needs.
+func (r *rounds) usesReserve() bool {
+	// Background work can wait for space. A full owner that catches up would otherwise use up its reserve.
+	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return p.done == nil && p.code != core.CodeStorageFull })
+	return r.needsFullDisk && clientWaits && r.m.view.Agreed >= core.FormatLines
+}

@@ -1,0 +1,135 @@
+package guarded
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// withFullOwner returns a cluster whose key has the value x, and in which the disk of b is full.
+func withFullOwner(t *testing.T) *cluster {
+	t.Helper()
+	c := newCluster(t, "abc")
+	c.set("abc", value("x"))
+	c.nodes["b"].full = true
+	return c
+}
+
+// losses has the ways in which c stops storing values, so that each majority needs a full disk. Each returns the nodes that still run.
+func losses() map[string]func(*cluster) string {
+	return map[string]func(*cluster) string{
+		"dead": func(c *cluster) string {
+			c.judge("a", "c", core.Dead)
+			return "ab"
+		},
+		"silent": func(*cluster) string { return "ab" },
+		"full": func(c *cluster) string {
+			c.nodes["c"].full = true
+			return "abc"
+		},
+		"without a vote": func(c *cluster) string {
+			c.setView("c", func(v *core.View) { v.Acceptor = 0 })
+			return "abc"
+		},
+	}
+}
+
+func TestRefusedWriteLeavesTheKeyAsItWas(t *testing.T) {
+	for name, lose := range losses() {
+		t.Run(name, func(t *testing.T) {
+			c := withFullOwner(t)
+			c.nodes["b"].reserveUsed = true
+			nodes := lose(c)
+			write := c.write("a", core.GuardedWrite{Value: value("larger")})
+			read := c.get() // these two share the round of the write
+			create := c.create("a", "larger")
+			c.run(nodes, time.Second)
+			if write.Code != core.CodeStorageFull || write.Outcome != core.NotWritten {
+				t.Errorf("the write ends with %v and %v", write.Code, write.Outcome)
+			}
+			if !read.won() || create.Code != core.CodeConditionFailed {
+				t.Errorf("the read ends with %v, and the create with %v", read.Code, create.Code)
+			}
+			if bad := c.mustRead(nodes, "x"); bad != "" {
+				t.Error(bad)
+			}
+		})
+	}
+}
+
+func TestFullOwnerStoresWhatARequestNeeds(t *testing.T) {
+	renew := func(c *cluster, nodes string) string {
+		c.set(nodes, value("larger"))
+		return c.read(nodes)
+	}
+	requests := map[string]func(*cluster, string) string{"read": (*cluster).read, "list": (*cluster).listed, "renewal": renew}
+	for loss, lose := range losses() {
+		for name, request := range requests {
+			for _, old := range []core.GuardedValue{{}, value("x")} {
+				t.Run(loss+"/"+name, func(t *testing.T) {
+					c := newCluster(t, "abc")
+					c.set("abc", old)
+					c.nodes["b"].full = true
+					c.set("abc", value("larger"))
+					if got := request(c, lose(c)); got != "larger" {
+						t.Errorf("the result is %s, after b has kept %q", got, old.Data)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestFullOwnerKeepsItsReserveBesideAMajority(t *testing.T) {
+	c := withFullOwner(t)
+	c.set("abc", value("larger"))
+	c.compare = time.Minute
+	c.restart("b")
+	if c.read("abc") != "larger" || c.listed("abc") != "larger" {
+		t.Error("the value is not shown")
+	}
+	c.run("ab", 2*time.Minute) // b tries to catch up
+	if got := c.stored("b", c.key).value.Data; string(got) != "x" {
+		t.Errorf("the full disk has stored %s", got)
+	}
+}
+
+func TestReserveHasLimits(t *testing.T) {
+	for name, limit := range map[string]func(*cluster){
+		"used up":      func(c *cluster) { c.nodes["b"].reserveUsed = true },
+		"older format": func(c *cluster) { c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines - 1 }) },
+	} {
+		c := withFullOwner(t)
+		c.set("abc", value("larger"))
+		limit(c)
+		if bad := c.mustRead("ab", core.CodeStorageFull.String()); bad != "" {
+			t.Errorf("%s: %s", name, bad)
+		}
+		c.set("ab", core.GuardedValue{})
+	}
+}
+
+func TestRefusedCreateDoesNotFailARead(t *testing.T) {
+	c := withFullOwner(t)
+	c.judge("a", "c", core.Dead)
+	create := c.at("new").create("a", "x")
+	read := c.get()
+	c.run("ab", time.Second)
+	if create.Code != core.CodeStorageFull || read.Code != core.CodeNotFound {
+		t.Errorf("the create ends with %v, and the read with %v", create.Code, read.Code)
+	}
+}
+
+func TestRefusedTransactionLeavesItsKeysReadable(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.begin(incrementBoth).finish()
+	c.nodes["b"].full = true
+	c.nodes["b"].reserveUsed = true
+	c.judge("a", "c", core.Dead)
+	hold := c.begin(incrementBoth).before(core.HoldStep).do(0)
+	if hold.Code != core.CodeStorageFull {
+		t.Errorf("the hold ends with %v", hold.Code)
+	}
+	c.want("1", "1")
+}
