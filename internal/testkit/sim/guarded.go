@@ -358,6 +358,9 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 	}
 	call.answered, call.failed = true, r.Result.Guarded == nil
 	w.trace.printf(w.now, "%v answers guarded request %d for %v: %v %v %+v", p.id, uint64(r.Request.Req), r.Request.Key, r.Result.Code, r.Result.Outcome, r.Result.Guarded)
+	if page := r.Result.GuardedPage; page != nil {
+		w.trace.printf(w.now, "%v lists %+v", p.id, page.Items)
+	}
 	result := r.Result
 	if call.key == nil {
 		w.inProcess(p, w.now, func() { call.then(result) })

@@ -113,20 +113,29 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case r.Guarded != nil:
 			e.seen = *r.Guarded
 			all = append(all, e)
-		case r.GuardedPage != nil && covers(r.GuardedPage, k.key()): // a list must show or omit the key as a read would
+		case c.seen() != nil: // a list must show or omit the key as a read would
 			g.stats.Lists++
-			if i := slices.IndexFunc(r.GuardedPage.Items, func(it core.GuardedItem) bool { return it.Key.Compare(k.key()) == 0 }); i >= 0 {
-				e.seen = r.GuardedPage.Items[i].Value
-			}
+			e.seen = *c.seen()
 			all = append(all, e)
 		}
 	}
 	return append(all, effect{kind: lastStep, from: end + 1, until: end + 2})
 }
 
-// covers reports whether the first page of a partition reaches a key.
-func covers(page *core.GuardedPage, key core.GuardedKey) bool {
-	return page.Done || key.Compare(page.Through) <= 0
+// seen returns what the result of a call says about its key, or nil. The page of a list may end before the key.
+func (c *guardedCall) seen() *core.GuardedValue {
+	page := c.result.GuardedPage
+	if page == nil {
+		return c.result.Guarded
+	}
+	key := c.key.key()
+	if !page.Done && key.Compare(page.Through) > 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(page.Items, func(it core.GuardedItem) bool { return it.Key.Compare(key) == 0 }); i >= 0 {
+		return &page.Items[i].Value
+	}
+	return new(core.GuardedValue)
 }
 
 // apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time
@@ -196,7 +205,7 @@ func undecided(c *guardedCall) effect {
 	e := effect{call: c, kind: mayWin, versions: slices.Sorted(slices.Values(c.versions)), from: c.began, until: math.MaxInt64}
 	highest := slices.Max(c.versions)
 	for _, other := range c.key.calls {
-		switch seen := other.result.Guarded; {
+		switch seen := other.seen(); {
 		case seen == nil:
 		case seen.Exists() && (c.onlyExpiry || string(seen.Data) == string(c.write.Value.Data)) && slices.Contains(c.versions, seen.Version):
 			e.versions = []uint64{seen.Version}
