@@ -214,7 +214,7 @@ func (g *guardedRun) newValue() core.GuardedValue {
 func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedValue) *guardedCall {
 	call, value := &guardedCall{key: k, op: core.OpGuardedWrite}, g.newValue()
 	switch n := rng.IntN(100); {
-	case n < 25:
+	case n < 20:
 		call.op = core.OpGuardedGet
 	case n < 28:
 		call.op = core.OpGuardedList
@@ -358,6 +358,9 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 	}
 	call.answered, call.failed = true, r.Result.Guarded == nil
 	w.trace.printf(w.now, "%v answers guarded request %d for %v: %v %v %+v", p.id, uint64(r.Request.Req), r.Request.Key, r.Result.Code, r.Result.Outcome, r.Result.Guarded)
+	if page := r.Result.GuardedPage; page != nil {
+		w.trace.printf(w.now, "%v lists %+v", p.id, page.Items)
+	}
 	result := r.Result
 	if call.key == nil {
 		w.inProcess(p, w.now, func() { call.then(result) })

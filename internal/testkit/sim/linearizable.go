@@ -113,30 +113,29 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case r.Guarded != nil:
 			e.seen = *r.Guarded
 			all = append(all, e)
-		case r.GuardedPage != nil && !k.expires && isSettled(k, c):
+		case c.seen() != nil: // a list must show or omit the key as a read would
 			g.stats.Lists++
-			if i := slices.IndexFunc(r.GuardedPage.Items, func(it core.GuardedItem) bool { return it.Key.Compare(k.key()) == 0 }); i >= 0 {
-				e.seen = r.GuardedPage.Items[i].Value
-			}
+			e.seen = *c.seen()
 			all = append(all, e)
 		}
 	}
 	return append(all, effect{kind: lastStep, from: end + 1, until: end + 2})
 }
 
-// isSettled reports whether a list must show what a read would: no write was undecided while it ran.
-func isSettled(k *guardedKey, list *guardedCall) bool {
-	var acknowledged, undecided uint64
-	for _, c := range k.calls {
-		switch {
-		case c.began > list.ended || len(c.versions) == 0:
-		case c.result.Outcome == core.Written && c.ended < list.began:
-			acknowledged = max(acknowledged, c.result.Guarded.Version)
-		default:
-			undecided = max(undecided, slices.Max(c.versions))
-		}
+// seen returns what the result of a call says about its key, or nil. The page of a list may end before the key.
+func (c *guardedCall) seen() *core.GuardedValue {
+	page := c.result.GuardedPage
+	if page == nil {
+		return c.result.Guarded
 	}
-	return undecided <= acknowledged
+	key := c.key.key()
+	if !page.Done && key.Compare(page.Through) > 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(page.Items, func(it core.GuardedItem) bool { return it.Key.Compare(key) == 0 }); i >= 0 {
+		return &page.Items[i].Value
+	}
+	return new(core.GuardedValue)
 }
 
 // apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time
@@ -206,7 +205,7 @@ func undecided(c *guardedCall) effect {
 	e := effect{call: c, kind: mayWin, versions: slices.Sorted(slices.Values(c.versions)), from: c.began, until: math.MaxInt64}
 	highest := slices.Max(c.versions)
 	for _, other := range c.key.calls {
-		switch seen := other.result.Guarded; {
+		switch seen := other.seen(); {
 		case seen == nil:
 		case seen.Exists() && (c.onlyExpiry || string(seen.Data) == string(c.write.Value.Data)) && slices.Contains(c.versions, seen.Version):
 			e.versions = []uint64{seen.Version}
