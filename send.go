@@ -104,6 +104,11 @@ func setArguments(r *core.Request, q *calls.Request) (err error) {
 	case core.OpGuardedWrite:
 		err = rules.SetGuardedValue(&write, q.Value, q.Lifetime, time.Now())
 		r.Guarded = &core.Guarded{Database: database, Write: write}
+	case core.OpHit:
+		err = rules.SetHit(r, q.Amount, q.Window)
+	case core.OpGuardedAdd:
+		r.Guarded = &core.Guarded{Database: database, Write: write}
+		err = rules.SetGuardedAdd(r, q.Amount, q.Lifetime, time.Now())
 	default: // a get or delete has no arguments
 	}
 	return err
@@ -179,6 +184,8 @@ func resultOf(q *calls.Request, key core.Key, r *core.Result) (out calls.Result,
 		}
 	case core.OpUpdate:
 		out.Number = r.Number
+	case core.OpHit, core.OpGuardedAdd:
+		out.State = &calls.State{Number: r.Number, Left: r.WindowLeft}
 	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedDelete:
 		if r.Code == core.CodeNotFound {
 			return calls.Result{State: new(calls.State)}, nil

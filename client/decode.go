@@ -20,7 +20,7 @@ func answers(reply *dynamov1.Reply, op core.Op) bool {
 		return reply.GetWritten() != nil
 	case core.OpGetFields:
 		return reply.GetFields() != nil
-	case core.OpUpdate:
+	case core.OpUpdate, core.OpHit, core.OpGuardedAdd:
 		return reply.GetUpdated() != nil
 	case core.OpGetExpiry, core.OpSetExpiry, core.OpGuardedGetExpiry, core.OpGuardedSetExpiry:
 		return reply.GetExpiry() != nil
@@ -54,6 +54,9 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 		m := result.Updated
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Hinted, m.Required)
 		out.Number, out.Context = m.Number, r.sessionContext(m.Context)
+		if r.Op == core.OpHit || r.Op == core.OpGuardedAdd {
+			out.State = &calls.State{Number: m.Number, Left: time.Duration(m.Ttl)}
+		}
 	case *dynamov1.Reply_Expiry:
 		m := result.Expiry
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Fallbacks, m.Required)

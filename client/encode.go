@@ -88,6 +88,10 @@ func (r *request) setSingle(m *dynamov1.Request) {
 		if r.Lifetime != (contract.Lifetime{}) {
 			m.Op = &dynamov1.Request_EndingUpdate{EndingUpdate: r.update}
 		}
+	case core.OpHit:
+		m.Op = &dynamov1.Request_Hit{Hit: &dynamov1.HitRequest{
+			Key: r.key, Number: r.Amount, Window: uint64(r.Window), W: uint32(r.W), Quorum: r.quorum(), WriteId: r.WriteID[:], Seen: r.context,
+		}}
 	case core.OpGetExpiry, core.OpGuardedGetExpiry:
 		m.Op = &dynamov1.Request_GetExpiry{GetExpiry: &dynamov1.GetExpiryRequest{
 			Key: r.key, Database: uint32(r.DatabaseOrNone()), R: uint32(r.R), Quorum: r.quorum(), BlockingRepair: r.blocks(), Seen: r.context,
@@ -103,6 +107,10 @@ func (r *request) setSingle(m *dynamov1.Request) {
 	case core.OpGuardedWrite:
 		m.Op = &dynamov1.Request_GuardedPut{GuardedPut: &dynamov1.GuardedPutRequest{
 			Key: r.key, Database: database, Condition: r.condition(), Value: r.Value, Ttl: ttl, Expires: expires,
+		}}
+	case core.OpGuardedAdd:
+		m.Op = &dynamov1.Request_GuardedAdd{GuardedAdd: &dynamov1.GuardedAddRequest{
+			Key: r.key, Database: database, Condition: r.condition(), Number: r.Amount, Ttl: ttl, Expires: expires,
 		}}
 	case core.OpGuardedDelete:
 		m.Op = &dynamov1.Request_GuardedDelete{GuardedDelete: &dynamov1.GuardedDeleteRequest{Key: r.key, Database: database, Condition: r.condition()}}
@@ -162,6 +170,8 @@ func asRow(m *dynamov1.Request, collection string) {
 		row.Op = &dynamov1.RowRequest_GetExpiry{GetExpiry: op.GetExpiry}
 	case *dynamov1.Request_SetExpiry:
 		row.Op = &dynamov1.RowRequest_SetExpiry{SetExpiry: op.SetExpiry}
+	case *dynamov1.Request_Hit:
+		row.Op = &dynamov1.RowRequest_Hit{Hit: op.Hit}
 	}
 	m.Op = &dynamov1.Request_Row{Row: row}
 }

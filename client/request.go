@@ -153,7 +153,7 @@ func invalid(format string, args ...any) *Error {
 // margin returns the time for the node's answer to arrive, if this much is left of the request's time.
 func (r *request) margin(left time.Duration) time.Duration {
 	most := maxMargin
-	if hasSeen := len(r.context) > 0 && (!r.Op.IsWrite() || r.Op == core.OpUpdate); hasSeen {
+	if hasSeen := len(r.context) > 0 && (!r.Op.IsWrite() || r.Op.Base() == core.OpUpdate); hasSeen {
 		most = maxSeenMargin
 	}
 	return min(most, left/10)

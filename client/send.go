@@ -60,7 +60,7 @@ func (c *Client) prepare(q *calls.Request) *request {
 	case core.RetryNever:
 		r.once = !q.Hedged
 	case core.RetryUnlessIncrement:
-		r.once = q.Update.Counts()
+		r.once = q.Op == core.OpHit || q.Update.Counts()
 	case core.RetryAlways, core.RetryWithKey:
 	}
 	return r

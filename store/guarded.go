@@ -98,6 +98,19 @@ func (g *Guarded) Delete(ctx context.Context, options ...Option) (version uint64
 	return g.write(ctx, core.OpGuardedDelete, nil, options)
 }
 
+// Add adds n to the integer in the key in one step, and returns the sum. A missing key counts as 0, unless [IfExists] is given,
+// which is the only condition. Without [WithTTL] and [WithExpires] the key keeps its expiry. The error is [ErrNotNumber] if
+// the value or the sum is no integer of 64 bits.
+func (g *Guarded) Add(ctx context.Context, n int64, options ...Option) (int64, error) {
+	q := g.request(core.OpGuardedAdd, options)
+	q.Amount = n
+	r, err := g.do(ctx, q)
+	if err != nil {
+		return 0, err
+	}
+	return r.Number, nil
+}
+
 // Change reads the key, calls change, and stores its result if the key is still unchanged. If another write has come
 // between, it calls change again with the newer value, until it wins or ctx ends. So change must have no side effects.
 // Change returns the version of its write.
@@ -206,7 +219,8 @@ func (g *Guarded) request(op core.Op, ofCall []Option) *options {
 	for _, option := range ofCall {
 		option(o)
 	}
-	if op == core.OpGuardedWrite && o.Lifetime == (contract.Lifetime{}) {
+	storesValue := op == core.OpGuardedWrite || op == core.OpGuardedAdd
+	if storesValue && o.Lifetime == (contract.Lifetime{}) {
 		o.Lifetime = ofKey
 	}
 	if o.Wait != nil {

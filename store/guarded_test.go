@@ -142,7 +142,7 @@ func TestRefusedOptionsOfGuardedKeys(t *testing.T) {
 		"have no siblings":                  errOf(g.Put(ctx, nil, store.Overwrite())),
 		"WithIdempotencyKey does not apply": errOf(g.Delete(ctx, store.WithIdempotencyKey("a"))),
 		"two conditions":                    errOf(g.Put(ctx, nil, store.IfExists(), store.IfVersion(2))),
-		"only in a Put or Delete":           errOf(g.Get(ctx, store.IfMissing())),
+		"only in a Put, Delete or Add":      errOf(g.Get(ctx, store.IfMissing())),
 		"only allowed for puts":             errOf(g.Delete(ctx, store.WithTTL(time.Second))),
 		"the database is 0":                 errOf(g.Get(ctx, store.WithDatabase(0))),
 		"the database is 257":               errOf(g.Get(ctx, store.WithDatabase(257))),

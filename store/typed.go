@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -18,6 +19,13 @@ type Counter struct{ keyBox }
 // [Unknown], n may have been added. Do not retry the call then: n can count twice, even with the same idempotency key.
 func (c *Counter) Add(ctx context.Context, n int64) (int64, error) {
 	return box.Content(c.keyBox).Update(ctx, types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: n}}})
+}
+
+// Hit is Add for a rate limit. It gives the counter the TTL window unless it has a TTL, and also returns the time until it
+// expires. The first live owner of the key executes all hits, so within one healthy datacentre they get different counts.
+// Errors are as for [Counter.Add].
+func (c *Counter) Hit(ctx context.Context, n int64, window time.Duration) (count int64, left time.Duration, err error) {
+	return box.Content(c.keyBox).Hit(ctx, n, window)
 }
 
 // Value returns the value, which is 0 if the key does not exist.

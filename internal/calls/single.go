@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
@@ -107,6 +108,20 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	q.Reject(u.Check())
 	r, err := k.store.send(ctx, q)
 	return r.Number, err
+}
+
+func (k *typedKey) Hit(ctx context.Context, amount int64, window time.Duration) (count int64, left time.Duration, err error) {
+	q := k.store.newRequest(core.OpHit, k.key, k.options)
+	defer k.store.recycle(q)
+	q.Increment = core.Increment{Amount: amount, Window: window}
+	if q.Lifetime != (contract.Lifetime{}) {
+		q.Reject(errors.New("WithTTL and WithExpires are not allowed for Hit, whose window is the TTL"))
+	}
+	r, err := k.store.send(ctx, q)
+	if err != nil {
+		return 0, 0, err
+	}
+	return r.State.Number, r.State.Left, nil
 }
 
 func (k *typedKey) Expiry(ctx context.Context) (at int64, left time.Duration, err error) {

@@ -31,7 +31,7 @@ type Result struct {
 	Type   types.Type // and Fields: of core.OpGetFields, as from types.Read
 	Fields []types.Field
 	Number int64  // of core.OpUpdate
-	State  *State // of a guarded key, or of an expiry
+	State  *State // of a guarded key, an expiry or a core.Increment
 
 	Keys    []string      // of a list without values
 	Entries []store.Entry // of a list with values, a range or a watch

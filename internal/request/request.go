@@ -20,6 +20,7 @@ type Request[Context, QuorumMet, Version any] struct {
 	Context *Context     // what a write replaces, or else Seen; may be nil
 	Update  types.Update // of core.OpUpdate; it may refer to the caller's memory
 	Names   []string     // of the fields that core.OpGetFields must return; none: all
+	core.Increment
 	Page
 	Guarded
 

@@ -109,6 +109,11 @@ func (c *goCall) addOption(name, value string) (err error) {
 		return err
 	case "wait", "from", "to", "prefix", "reverse", "most":
 		return nil // chooses the method, or is its argument
+	case "window":
+		if c.op != "counter add" || c.guarded {
+			return noWay(name)
+		}
+		return nil
 	case "row":
 		c.keys, c.collection, c.key = c.store.Collection(c.key), c.key, value
 		return nil
@@ -220,6 +225,11 @@ func (c *goCall) typed(ctx context.Context) error {
 	case "counter get":
 		return keepNumber(counter.Value(ctx))
 	case "counter add":
+		if c.has("window") {
+			count, left, err := counter.Hit(ctx, number(c.args[0]), duration(c.options["window"]))
+			c.answer.left = left
+			return keepNumber(count, err)
+		}
 		return keepNumber(counter.Add(ctx, number(c.args[0])))
 	case "set get":
 		members, err := set.Members(ctx)
@@ -296,6 +306,12 @@ func (c *goCall) guardedKey(ctx context.Context) (err error) {
 		version, err = g.Put(ctx, []byte(c.args[0]), c.with...)
 	case "delete":
 		version, err = g.Delete(ctx, c.with...)
+	case "counter add":
+		sum, err := g.Add(ctx, number(c.args[0]), c.with...)
+		if err == nil {
+			c.answer.addNumber(sum)
+		}
+		return err
 	case "change":
 		version, err = g.Change(ctx, func(old store.GuardedValue) ([]byte, error) { return append(old.Data, c.args[0]...), nil }, c.with...)
 	case "lock":

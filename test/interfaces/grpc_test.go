@@ -49,6 +49,8 @@ func (d grpcDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		a, err = d.sweep(ctx, q)
 	case kind == "ttl":
 		a, err = d.expiry(ctx, q)
+	case q.op == "counter add" && (q.guarded || q.has("window")):
+		a, err = d.increment(ctx, q)
 	case q.guarded:
 		a, err = d.guardedKey(ctx, q)
 	case kind == "counter" || kind == "set" || kind == "map":
@@ -99,7 +101,7 @@ func setFields(in proto.Message, q *request) error {
 			name, value = "limit", uint32(number(text))
 		case "db":
 			name, value = "database", uint32(number(text))
-		case "ttl":
+		case "ttl", "window":
 			value = uint64(duration(text))
 		case "expires":
 			value = date(text).UnixNano()
@@ -186,6 +188,19 @@ func (d grpcDriver) typed(ctx context.Context, q *request) (a answer, err error)
 	if a.required = int(r.GetRequired()); q.op == "counter add" || q.op == "map add" {
 		a.addNumber(r.GetNumber())
 	}
+	return a, err
+}
+
+func (d grpcDriver) increment(ctx context.Context, q *request) (a answer, err error) {
+	service := pb.NewIncrementsClient(d.conn)
+	var r *pb.UpdateReply
+	if q.guarded {
+		r, err = call(ctx, service.AddGuarded, &pb.GuardedAddRequest{Key: []byte(q.key), Number: number(q.args[0])}, q)
+	} else {
+		r, err = call(ctx, service.Hit, &pb.HitRequest{Key: []byte(q.key), Number: number(q.args[0])}, q)
+	}
+	a = answer{left: time.Duration(r.GetTtl()), required: int(r.GetRequired())}
+	a.addNumber(r.GetNumber())
 	return a, err
 }
 

@@ -52,7 +52,7 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		return nil, noWay(q.op)
 	}
 	if q.guarded {
-		c.path = strings.NewReplacer("/kv/", "/guarded/", "/keys", "/guarded").Replace(c.path)
+		c.path = strings.NewReplacer("/kv/", "/guarded/", "/counters/", "/guarded/", "/keys", "/guarded").Replace(c.path)
 	}
 	if q.has("row") {
 		c.path = strings.Replace(c.path, "/kv/", "/rows/", 1)
@@ -104,7 +104,7 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 func (c *httpCall) addOption(name, value string) error {
 	headers := map[string]string{"context": "Dynamo-Context", "seen": "Dynamo-Seen", "idempotency-key": "Idempotency-Key", "request-id": "Dynamo-Request-Id"}
 	switch name {
-	case "r", "w", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "timeout", "db", "limit", "cursor", "row", "from", "to", "prefix", "reverse", "progress":
+	case "r", "w", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "window", "timeout", "db", "limit", "cursor", "row", "from", "to", "prefix", "reverse", "progress":
 		c.query.Set(name, value)
 	case "most":
 		c.query.Set("limit", value)

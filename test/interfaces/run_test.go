@@ -215,6 +215,9 @@ func (r *run) describe(q *request, a *answer) string {
 	if q.op == "ttl get" && a.code == "" {
 		words = append(words, describeLeft(a))
 	}
+	if q.has("window") && a.code == "" {
+		words = append(words, "for", describeTime(time.Now().Add(a.left)))
+	}
 	if a.version != nil {
 		words = append(words, r.describeVersion(q, cmp.Or(a.key, q.key), *a.version))
 	}

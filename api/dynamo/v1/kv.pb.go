@@ -757,6 +757,7 @@ type RowRequest struct {
 	//	*RowRequest_Update
 	//	*RowRequest_GetExpiry
 	//	*RowRequest_SetExpiry
+	//	*RowRequest_Hit
 	Op            isRowRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -869,6 +870,15 @@ func (x *RowRequest) GetSetExpiry() *SetExpiryRequest {
 	return nil
 }
 
+func (x *RowRequest) GetHit() *HitRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Hit); ok {
+			return x.Hit
+		}
+	}
+	return nil
+}
+
 type isRowRequest_Op interface {
 	isRowRequest_Op()
 }
@@ -901,6 +911,10 @@ type RowRequest_SetExpiry struct {
 	SetExpiry *SetExpiryRequest `protobuf:"bytes,20,opt,name=set_expiry,json=setExpiry,proto3,oneof"`
 }
 
+type RowRequest_Hit struct {
+	Hit *HitRequest `protobuf:"bytes,24,opt,name=hit,proto3,oneof"`
+}
+
 func (*RowRequest_Get) isRowRequest_Op() {}
 
 func (*RowRequest_Put) isRowRequest_Op() {}
@@ -914,6 +928,8 @@ func (*RowRequest_Update) isRowRequest_Op() {}
 func (*RowRequest_GetExpiry) isRowRequest_Op() {}
 
 func (*RowRequest_SetExpiry) isRowRequest_Op() {}
+
+func (*RowRequest_Hit) isRowRequest_Op() {}
 
 // RangeRequest asks for a page of the rows whose sort keys are at least from, are below to, and begin with prefix. Each of
 // these may be empty.
@@ -2859,7 +2875,9 @@ type UpdateReply struct {
 	Hinted   uint32 `protobuf:"varint,3,opt,name=hinted,proto3" json:"hinted,omitempty"`
 	Required uint32 `protobuf:"varint,4,opt,name=required,proto3" json:"required,omitempty"`
 	// Context covers the update, as in a FieldsReply.
-	Context       []byte `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
+	Context []byte `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
+	// Ttl is the time in nanoseconds until the window ends. Only the reply to a HitRequest has it.
+	Ttl           uint64 `protobuf:"varint,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2927,6 +2945,13 @@ func (x *UpdateReply) GetContext() []byte {
 		return x.Context
 	}
 	return nil
+}
+
+func (x *UpdateReply) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
 }
 
 // WriteReply is the result of a write that W nodes have stored.
@@ -3692,6 +3717,8 @@ type Request struct {
 	//	*Request_Collections
 	//	*Request_Count
 	//	*Request_Watch
+	//	*Request_Hit
+	//	*Request_GuardedAdd
 	Op isRequest_Op `protobuf_oneof:"op"`
 	// Traceparent is the W3C trace context of the request. An empty or malformed one is ignored.
 	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -3930,6 +3957,24 @@ func (x *Request) GetWatch() *WatchRequest {
 	return nil
 }
 
+func (x *Request) GetHit() *HitRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Hit); ok {
+			return x.Hit
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetGuardedAdd() *GuardedAddRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_GuardedAdd); ok {
+			return x.GuardedAdd
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -4042,6 +4087,14 @@ type Request_Watch struct {
 	Watch *WatchRequest `protobuf:"bytes,23,opt,name=watch,proto3,oneof"`
 }
 
+type Request_Hit struct {
+	Hit *HitRequest `protobuf:"bytes,24,opt,name=hit,proto3,oneof"`
+}
+
+type Request_GuardedAdd struct {
+	GuardedAdd *GuardedAddRequest `protobuf:"bytes,25,opt,name=guarded_add,json=guardedAdd,proto3,oneof"`
+}
+
 func (*Request_Get) isRequest_Op() {}
 
 func (*Request_Put) isRequest_Op() {}
@@ -4079,6 +4132,10 @@ func (*Request_Collections) isRequest_Op() {}
 func (*Request_Count) isRequest_Op() {}
 
 func (*Request_Watch) isRequest_Op() {}
+
+func (*Request_Hit) isRequest_Op() {}
+
+func (*Request_GuardedAdd) isRequest_Op() {}
 
 // Replies is one message from the node in a Stream.
 type Replies struct {
@@ -4638,6 +4695,187 @@ func (x *TopologyNode) GetDatacentre() string {
 	return ""
 }
 
+// HitRequest counts in the window of a rate limit.
+type HitRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Key    []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Number int64                  `protobuf:"zigzag64,2,opt,name=number,proto3" json:"number,omitempty"` // to add
+	// Window is the TTL in nanoseconds for a counter that has none. It must be above 0.
+	Window uint64 `protobuf:"varint,3,opt,name=window,proto3" json:"window,omitempty"`
+	// The rest has the same meaning as in an UpdateRequest.
+	W             uint32     `protobuf:"varint,4,opt,name=w,proto3" json:"w,omitempty"`
+	Quorum        QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	WriteId       []byte     `protobuf:"bytes,6,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	Seen          []byte     `protobuf:"bytes,7,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HitRequest) Reset() {
+	*x = HitRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HitRequest) ProtoMessage() {}
+
+func (x *HitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HitRequest.ProtoReflect.Descriptor instead.
+func (*HitRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *HitRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *HitRequest) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *HitRequest) GetWindow() uint64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *HitRequest) GetW() uint32 {
+	if x != nil {
+		return x.W
+	}
+	return 0
+}
+
+func (x *HitRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+func (x *HitRequest) GetWriteId() []byte {
+	if x != nil {
+		return x.WriteId
+	}
+	return nil
+}
+
+func (x *HitRequest) GetSeen() []byte {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+// GuardedAddRequest adds to the integer in a guarded key. A key that does not exist counts as 0.
+type GuardedAddRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Database  uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`  // as in a GuardedGetRequest
+	Condition *Condition             `protobuf:"bytes,3,opt,name=condition,proto3" json:"condition,omitempty"` // none, or CONDITION_KIND_IF_EXISTS
+	Number    int64                  `protobuf:"zigzag64,4,opt,name=number,proto3" json:"number,omitempty"`    // to add
+	// Ttl or expires sets when the key expires. Without both, the key keeps its expiry.
+	Ttl           uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Expires       int64  `protobuf:"fixed64,6,opt,name=expires,proto3" json:"expires,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuardedAddRequest) Reset() {
+	*x = GuardedAddRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuardedAddRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuardedAddRequest) ProtoMessage() {}
+
+func (x *GuardedAddRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuardedAddRequest.ProtoReflect.Descriptor instead.
+func (*GuardedAddRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *GuardedAddRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *GuardedAddRequest) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *GuardedAddRequest) GetCondition() *Condition {
+	if x != nil {
+		return x.Condition
+	}
+	return nil
+}
+
+func (x *GuardedAddRequest) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *GuardedAddRequest) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *GuardedAddRequest) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
 var File_dynamo_v1_kv_proto protoreflect.FileDescriptor
 
 const file_dynamo_v1_kv_proto_rawDesc = "" +
@@ -4663,7 +4901,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x01w\x18\t \x01(\rR\x01w\"=\n" +
 	"\x0fCollectionReply\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xa0\x03\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xcb\x03\n" +
 	"\n" +
 	"RowRequest\x12\x1e\n" +
 	"\n" +
@@ -4678,7 +4916,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"get_expiry\x18\x13 \x01(\v2\x1b.dynamo.v1.GetExpiryRequestH\x00R\tgetExpiry\x12<\n" +
 	"\n" +
-	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiryB\x04\n" +
+	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiry\x12)\n" +
+	"\x03hit\x18\x18 \x01(\v2\x15.dynamo.v1.HitRequestH\x00R\x03hitB\x04\n" +
 	"\x02op\"\xbe\x02\n" +
 	"\fRangeRequest\x12\x1e\n" +
 	"\n" +
@@ -4840,13 +5079,14 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x11.dynamo.v1.ActionR\x06action\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\fR\x05field\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
-	"\x06number\x18\x04 \x01(\x12R\x06number\"\x8f\x01\n" +
+	"\x06number\x18\x04 \x01(\x12R\x06number\"\xa1\x01\n" +
 	"\vUpdateReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x12R\x06number\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x16\n" +
 	"\x06hinted\x18\x03 \x01(\rR\x06hinted\x12\x1a\n" +
 	"\brequired\x18\x04 \x01(\rR\brequired\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\fR\acontext\"v\n" +
+	"\acontext\x18\x05 \x01(\fR\acontext\x12\x10\n" +
+	"\x03ttl\x18\x06 \x01(\x04R\x03ttl\"v\n" +
 	"\n" +
 	"WriteReply\x12\x18\n" +
 	"\acontext\x18\x01 \x01(\fR\acontext\x12\x1a\n" +
@@ -4901,7 +5141,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
 	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
-	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xef\t\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xdb\n" +
+	"\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -4929,7 +5170,10 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x05range\x18\x16 \x01(\v2\x17.dynamo.v1.RangeRequestH\x00R\x05range\x12A\n" +
 	"\vcollections\x18\x1e \x01(\v2\x1d.dynamo.v1.CollectionsRequestH\x00R\vcollections\x124\n" +
 	"\x05count\x18\x1f \x01(\v2\x1c.dynamo.v1.CollectionRequestH\x00R\x05count\x12/\n" +
-	"\x05watch\x18\x17 \x01(\v2\x17.dynamo.v1.WatchRequestH\x00R\x05watch\x12 \n" +
+	"\x05watch\x18\x17 \x01(\v2\x17.dynamo.v1.WatchRequestH\x00R\x05watch\x12)\n" +
+	"\x03hit\x18\x18 \x01(\v2\x15.dynamo.v1.HitRequestH\x00R\x03hit\x12?\n" +
+	"\vguarded_add\x18\x19 \x01(\v2\x1c.dynamo.v1.GuardedAddRequestH\x00R\n" +
+	"guardedAdd\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
@@ -4979,7 +5223,23 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06health\x18\x04 \x01(\x0e2\x15.dynamo.v1.NodeHealthR\x06health\x12\x1e\n" +
 	"\n" +
 	"datacentre\x18\x05 \x01(\tR\n" +
-	"datacentre*[\n" +
+	"datacentre\"\xba\x01\n" +
+	"\n" +
+	"HitRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x12R\x06number\x12\x16\n" +
+	"\x06window\x18\x03 \x01(\x04R\x06window\x12\f\n" +
+	"\x01w\x18\x04 \x01(\rR\x01w\x12-\n" +
+	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x19\n" +
+	"\bwrite_id\x18\x06 \x01(\fR\awriteId\x12\x12\n" +
+	"\x04seen\x18\a \x01(\fR\x04seen\"\xb9\x01\n" +
+	"\x11GuardedAddRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x122\n" +
+	"\tcondition\x18\x03 \x01(\v2\x14.dynamo.v1.ConditionR\tcondition\x12\x16\n" +
+	"\x06number\x18\x04 \x01(\x12R\x06number\x12\x10\n" +
+	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x18\n" +
+	"\aexpires\x18\x06 \x01(\x10R\aexpires*[\n" +
 	"\aKeyType\x12\x18\n" +
 	"\x14KEY_TYPE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKEY_TYPE_VALUE\x10\x01\x12\x10\n" +
@@ -5059,7 +5319,12 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x03Get\x12\x1c.dynamo.v1.GuardedGetRequest\x1a\x17.dynamo.v1.GuardedValue\x12A\n" +
 	"\x03Put\x12\x1c.dynamo.v1.GuardedPutRequest\x1a\x1c.dynamo.v1.GuardedWriteReply\x12G\n" +
 	"\x06Delete\x12\x1f.dynamo.v1.GuardedDeleteRequest\x1a\x1c.dynamo.v1.GuardedWriteReply\x12;\n" +
-	"\x04Keys\x12\x1d.dynamo.v1.GuardedKeysRequest\x1a\x14.dynamo.v1.KeysReply2\x80\x01\n" +
+	"\x04Keys\x12\x1d.dynamo.v1.GuardedKeysRequest\x1a\x14.dynamo.v1.KeysReply2\x86\x01\n" +
+	"\n" +
+	"Increments\x124\n" +
+	"\x03Hit\x12\x15.dynamo.v1.HitRequest\x1a\x16.dynamo.v1.UpdateReply\x12B\n" +
+	"\n" +
+	"AddGuarded\x12\x1c.dynamo.v1.GuardedAddRequest\x1a\x16.dynamo.v1.UpdateReply2\x80\x01\n" +
 	"\x06Expiry\x12:\n" +
 	"\x03Get\x12\x1b.dynamo.v1.GetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReply\x12:\n" +
 	"\x03Set\x12\x1b.dynamo.v1.SetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReply2\xa9\x01\n" +
@@ -5085,7 +5350,7 @@ func file_dynamo_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_dynamo_v1_kv_proto_goTypes = []any{
 	(KeyType)(0),                 // 0: dynamo.v1.KeyType
 	(Action)(0),                  // 1: dynamo.v1.Action
@@ -5138,131 +5403,142 @@ var file_dynamo_v1_kv_proto_goTypes = []any{
 	(*TopologyRequest)(nil),      // 48: dynamo.v1.TopologyRequest
 	(*TopologyReply)(nil),        // 49: dynamo.v1.TopologyReply
 	(*TopologyNode)(nil),         // 50: dynamo.v1.TopologyNode
+	(*HitRequest)(nil),           // 51: dynamo.v1.HitRequest
+	(*GuardedAddRequest)(nil),    // 52: dynamo.v1.GuardedAddRequest
 }
 var file_dynamo_v1_kv_proto_depIdxs = []int32{
-	3,  // 0: dynamo.v1.CollectionsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 1: dynamo.v1.CollectionRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	18, // 2: dynamo.v1.RowRequest.get:type_name -> dynamo.v1.GetRequest
-	21, // 3: dynamo.v1.RowRequest.put:type_name -> dynamo.v1.PutRequest
-	22, // 4: dynamo.v1.RowRequest.delete:type_name -> dynamo.v1.DeleteRequest
-	29, // 5: dynamo.v1.RowRequest.fields:type_name -> dynamo.v1.FieldsRequest
-	32, // 6: dynamo.v1.RowRequest.update:type_name -> dynamo.v1.UpdateRequest
-	26, // 7: dynamo.v1.RowRequest.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	27, // 8: dynamo.v1.RowRequest.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	3,  // 9: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	14, // 10: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
-	25, // 11: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
-	3,  // 12: dynamo.v1.WatchRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	14, // 13: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
-	3,  // 14: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	17, // 15: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
-	20, // 16: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
-	3,  // 17: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 18: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 19: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	25, // 20: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
-	0,  // 21: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
-	20, // 22: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
-	31, // 23: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
-	3,  // 24: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 25: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 26: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,  // 27: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	31, // 28: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,  // 29: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	33, // 30: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,  // 31: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,  // 32: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	17, // 33: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
-	40, // 34: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	40, // 35: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,  // 36: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,  // 37: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,  // 38: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	37, // 39: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	45, // 40: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	18, // 41: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	21, // 42: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	22, // 43: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	23, // 44: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	21, // 45: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	29, // 46: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	32, // 47: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	36, // 48: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	38, // 49: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	39, // 50: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	42, // 51: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	32, // 52: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
-	26, // 53: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	27, // 54: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	11, // 55: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
-	12, // 56: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
-	8,  // 57: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
-	9,  // 58: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
-	15, // 59: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
-	6,  // 60: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	47, // 61: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	19, // 62: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	35, // 63: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	43, // 64: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	24, // 65: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	30, // 66: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	34, // 67: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	37, // 68: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	41, // 69: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	28, // 70: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
-	13, // 71: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
-	10, // 72: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
-	16, // 73: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
-	50, // 74: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,  // 75: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	18, // 76: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	21, // 77: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	22, // 78: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	44, // 79: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	48, // 80: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	48, // 81: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	23, // 82: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	29, // 83: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	32, // 84: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	36, // 85: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	38, // 86: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	39, // 87: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	42, // 88: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	26, // 89: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
-	27, // 90: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
-	11, // 91: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
-	12, // 92: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
-	15, // 93: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
-	8,  // 94: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
-	9,  // 95: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
-	9,  // 96: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
-	19, // 97: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	35, // 98: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	35, // 99: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	46, // 100: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	49, // 101: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	49, // 102: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	24, // 103: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	30, // 104: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	34, // 105: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	37, // 106: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	41, // 107: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	41, // 108: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	24, // 109: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	28, // 110: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
-	28, // 111: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
-	47, // 112: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
-	13, // 113: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
-	16, // 114: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
-	24, // 115: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
-	10, // 116: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
-	10, // 117: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
-	97, // [97:118] is the sub-list for method output_type
-	76, // [76:97] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	3,   // 0: dynamo.v1.CollectionsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,   // 1: dynamo.v1.CollectionRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	18,  // 2: dynamo.v1.RowRequest.get:type_name -> dynamo.v1.GetRequest
+	21,  // 3: dynamo.v1.RowRequest.put:type_name -> dynamo.v1.PutRequest
+	22,  // 4: dynamo.v1.RowRequest.delete:type_name -> dynamo.v1.DeleteRequest
+	29,  // 5: dynamo.v1.RowRequest.fields:type_name -> dynamo.v1.FieldsRequest
+	32,  // 6: dynamo.v1.RowRequest.update:type_name -> dynamo.v1.UpdateRequest
+	26,  // 7: dynamo.v1.RowRequest.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27,  // 8: dynamo.v1.RowRequest.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	51,  // 9: dynamo.v1.RowRequest.hit:type_name -> dynamo.v1.HitRequest
+	3,   // 10: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	14,  // 11: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
+	25,  // 12: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
+	3,   // 13: dynamo.v1.WatchRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	14,  // 14: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
+	3,   // 15: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	17,  // 16: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
+	20,  // 17: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
+	3,   // 18: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,   // 19: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,   // 20: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	25,  // 21: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
+	0,   // 22: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
+	20,  // 23: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
+	31,  // 24: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
+	3,   // 25: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,   // 26: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,   // 27: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	0,   // 28: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	31,  // 29: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,   // 30: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	33,  // 31: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,   // 32: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,   // 33: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	17,  // 34: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
+	40,  // 35: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	40,  // 36: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,   // 37: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,   // 38: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,   // 39: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	37,  // 40: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	45,  // 41: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	18,  // 42: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	21,  // 43: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	22,  // 44: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	23,  // 45: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	21,  // 46: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	29,  // 47: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	32,  // 48: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	36,  // 49: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	38,  // 50: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	39,  // 51: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	42,  // 52: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	32,  // 53: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	26,  // 54: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27,  // 55: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	11,  // 56: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
+	12,  // 57: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
+	8,   // 58: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
+	9,   // 59: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
+	15,  // 60: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
+	51,  // 61: dynamo.v1.Request.hit:type_name -> dynamo.v1.HitRequest
+	52,  // 62: dynamo.v1.Request.guarded_add:type_name -> dynamo.v1.GuardedAddRequest
+	6,   // 63: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	47,  // 64: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	19,  // 65: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	35,  // 66: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	43,  // 67: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	24,  // 68: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	30,  // 69: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	34,  // 70: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	37,  // 71: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	41,  // 72: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	28,  // 73: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	13,  // 74: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
+	10,  // 75: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
+	16,  // 76: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
+	50,  // 77: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,   // 78: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	3,   // 79: dynamo.v1.HitRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	40,  // 80: dynamo.v1.GuardedAddRequest.condition:type_name -> dynamo.v1.Condition
+	18,  // 81: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	21,  // 82: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	22,  // 83: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	44,  // 84: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	48,  // 85: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	48,  // 86: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	23,  // 87: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	29,  // 88: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	32,  // 89: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	36,  // 90: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	38,  // 91: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	39,  // 92: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	42,  // 93: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	51,  // 94: dynamo.v1.Increments.Hit:input_type -> dynamo.v1.HitRequest
+	52,  // 95: dynamo.v1.Increments.AddGuarded:input_type -> dynamo.v1.GuardedAddRequest
+	26,  // 96: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	27,  // 97: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	11,  // 98: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
+	12,  // 99: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
+	15,  // 100: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
+	8,   // 101: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
+	9,   // 102: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
+	9,   // 103: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
+	19,  // 104: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	35,  // 105: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	35,  // 106: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	46,  // 107: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	49,  // 108: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	49,  // 109: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	24,  // 110: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	30,  // 111: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	34,  // 112: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	37,  // 113: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	41,  // 114: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	41,  // 115: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	24,  // 116: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	34,  // 117: dynamo.v1.Increments.Hit:output_type -> dynamo.v1.UpdateReply
+	34,  // 118: dynamo.v1.Increments.AddGuarded:output_type -> dynamo.v1.UpdateReply
+	28,  // 119: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	28,  // 120: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	47,  // 121: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
+	13,  // 122: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
+	16,  // 123: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
+	24,  // 124: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
+	10,  // 125: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
+	10,  // 126: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
+	104, // [104:127] is the sub-list for method output_type
+	81,  // [81:104] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }
@@ -5278,6 +5554,7 @@ func file_dynamo_v1_kv_proto_init() {
 		(*RowRequest_Update)(nil),
 		(*RowRequest_GetExpiry)(nil),
 		(*RowRequest_SetExpiry)(nil),
+		(*RowRequest_Hit)(nil),
 	}
 	file_dynamo_v1_kv_proto_msgTypes[37].OneofWrappers = []any{
 		(*Request_Get)(nil),
@@ -5299,6 +5576,8 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Request_Collections)(nil),
 		(*Request_Count)(nil),
 		(*Request_Watch)(nil),
+		(*Request_Hit)(nil),
+		(*Request_GuardedAdd)(nil),
 	}
 	file_dynamo_v1_kv_proto_msgTypes[39].OneofWrappers = []any{
 		(*Reply_Got)(nil),
@@ -5320,9 +5599,9 @@ func file_dynamo_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_kv_proto_rawDesc), len(file_dynamo_v1_kv_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   43,
+			NumMessages:   45,
 			NumExtensions: 0,
-			NumServices:   7,
+			NumServices:   8,
 		},
 		GoTypes:           file_dynamo_v1_kv_proto_goTypes,
 		DependencyIndexes: file_dynamo_v1_kv_proto_depIdxs,

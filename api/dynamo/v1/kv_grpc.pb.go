@@ -834,6 +834,156 @@ var Guarded_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Increments_Hit_FullMethodName        = "/dynamo.v1.Increments/Hit"
+	Increments_AddGuarded_FullMethodName = "/dynamo.v1.Increments/AddGuarded"
+)
+
+// IncrementsClient is the client API for Increments service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Increments is the service for additions whose concurrent callers get different numbers. Do not repeat a call whose outcome is
+// unknown.
+type IncrementsClient interface {
+	// Hit adds to a counter at its first live owner, and sets its TTL unless it has one. See docs/types.md.
+	Hit(ctx context.Context, in *HitRequest, opts ...grpc.CallOption) (*UpdateReply, error)
+	// AddGuarded adds to the integer in a guarded key. It needs the rights to read and to write. The reply has only the number.
+	AddGuarded(ctx context.Context, in *GuardedAddRequest, opts ...grpc.CallOption) (*UpdateReply, error)
+}
+
+type incrementsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewIncrementsClient(cc grpc.ClientConnInterface) IncrementsClient {
+	return &incrementsClient{cc}
+}
+
+func (c *incrementsClient) Hit(ctx context.Context, in *HitRequest, opts ...grpc.CallOption) (*UpdateReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateReply)
+	err := c.cc.Invoke(ctx, Increments_Hit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *incrementsClient) AddGuarded(ctx context.Context, in *GuardedAddRequest, opts ...grpc.CallOption) (*UpdateReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateReply)
+	err := c.cc.Invoke(ctx, Increments_AddGuarded_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// IncrementsServer is the server API for Increments service.
+// All implementations must embed UnimplementedIncrementsServer
+// for forward compatibility.
+//
+// Increments is the service for additions whose concurrent callers get different numbers. Do not repeat a call whose outcome is
+// unknown.
+type IncrementsServer interface {
+	// Hit adds to a counter at its first live owner, and sets its TTL unless it has one. See docs/types.md.
+	Hit(context.Context, *HitRequest) (*UpdateReply, error)
+	// AddGuarded adds to the integer in a guarded key. It needs the rights to read and to write. The reply has only the number.
+	AddGuarded(context.Context, *GuardedAddRequest) (*UpdateReply, error)
+	mustEmbedUnimplementedIncrementsServer()
+}
+
+// UnimplementedIncrementsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedIncrementsServer struct{}
+
+func (UnimplementedIncrementsServer) Hit(context.Context, *HitRequest) (*UpdateReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Hit not implemented")
+}
+func (UnimplementedIncrementsServer) AddGuarded(context.Context, *GuardedAddRequest) (*UpdateReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddGuarded not implemented")
+}
+func (UnimplementedIncrementsServer) mustEmbedUnimplementedIncrementsServer() {}
+func (UnimplementedIncrementsServer) testEmbeddedByValue()                    {}
+
+// UnsafeIncrementsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to IncrementsServer will
+// result in compilation errors.
+type UnsafeIncrementsServer interface {
+	mustEmbedUnimplementedIncrementsServer()
+}
+
+func RegisterIncrementsServer(s grpc.ServiceRegistrar, srv IncrementsServer) {
+	// If the following call panics, it indicates UnimplementedIncrementsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Increments_ServiceDesc, srv)
+}
+
+func _Increments_Hit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IncrementsServer).Hit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Increments_Hit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IncrementsServer).Hit(ctx, req.(*HitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Increments_AddGuarded_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GuardedAddRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IncrementsServer).AddGuarded(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Increments_AddGuarded_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IncrementsServer).AddGuarded(ctx, req.(*GuardedAddRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Increments_ServiceDesc is the grpc.ServiceDesc for Increments service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Increments_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dynamo.v1.Increments",
+	HandlerType: (*IncrementsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Hit",
+			Handler:    _Increments_Hit_Handler,
+		},
+		{
+			MethodName: "AddGuarded",
+			Handler:    _Increments_AddGuarded_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "dynamo/v1/kv.proto",
+}
+
+const (
 	Expiry_Get_FullMethodName = "/dynamo.v1.Expiry/Get"
 	Expiry_Set_FullMethodName = "/dynamo.v1.Expiry/Set"
 )

@@ -68,6 +68,11 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Collections/Count":  of(core.OpCount),
 		"/dynamo.v1.Collections/Delete": {Op: core.OpDelete, rights: readWrite},
 
+		// An addition to a guarded key shows its value, as INCR of Redis does.
+		"POST /v1/guarded/":                {Op: core.OpGuardedAdd, rights: readWrite},
+		"/dynamo.v1.Increments/AddGuarded": {Op: core.OpGuardedAdd, rights: readWrite},
+		"/dynamo.v1.Increments/Hit":        of(core.OpHit),
+
 		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
 		"GET /v1/guarded/":          of(core.OpGuardedGet),
 		"PUT /v1/guarded/":          of(core.OpGuardedWrite),

@@ -21,11 +21,11 @@ func (s *Service) Do(ctx context.Context, q *core.Request, timeout time.Duration
 		return core.Result{}, err
 	}
 	if p.tracer == nil {
-		return p.Runtime.Do(ctx, q, timeout), nil
+		return p.backend.Do(ctx, q, timeout), nil
 	}
 	trace, end := p.tracer.Begin(ctx, q.Op, "", "")
 	q.Trace = trace
-	result := p.Runtime.Do(ctx, q, timeout)
+	result := p.backend.Do(ctx, q, timeout)
 	end(result)
 	return result, nil
 }

@@ -59,6 +59,7 @@ type Parts struct {
 	kept     *storage.Kept      // the tables that were kept at the start; nil: none
 	pollers  *poll.Group        // read the connections of peers and of clients of Redis
 	tracer   *tracing.Tracer    // nil if tracing is off
+	backend  backend            // executes the requests of clients
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
 	grpc     *grpcapi.Service   // for clients, with gRPC and frames
@@ -218,6 +219,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
+	p.backend = newBackend(p.Runtime, o.Limits.Timeout)
 	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe, connections.Clients)
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Pollers: p.pollers, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
@@ -225,7 +227,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
 	})
 	p.http = httpapi.New(httpapi.Options{
-		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
+		Backend: p.backend, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
@@ -236,7 +238,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState, RedisRefusals: p.redis.Refusals,
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
-		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.backend, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
@@ -292,6 +294,7 @@ func (p *Parts) stop() error {
 	err := p.Runtime.Stop() // answers all requests that are left
 	p.grpc.Close()
 	p.redis.Close()
+	p.backend.increments.Close()
 	p.pollers.Close()
 	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()

@@ -66,6 +66,8 @@ const (
 	OpGuardedGetExpiry
 	OpGuardedSetExpiry
 	OpGuardedListKeys
+	OpHit
+	OpGuardedAdd
 
 	// OpsWithVariants is the largest variant plus one.
 	OpsWithVariants = Ops + iota
@@ -147,6 +149,8 @@ var operations = func() [OpsWithVariants]OpInfo {
 	t[OpGuardedGetExpiry] = variant(OpGuardedGet, "read the TTL of a guarded key", guarded)
 	t[OpGuardedSetExpiry] = variant(OpGuardedWrite, "set or remove the TTL of a guarded key", guarded|OptionLifetime)
 	t[OpGuardedListKeys] = variant(OpGuardedList, "list guarded keys", guarded|OptionCursor)
+	t[OpHit] = variant(OpUpdate, "add to a counter with a window", single)
+	t[OpGuardedAdd] = variant(OpGuardedWrite, "add to a guarded key; of the conditions only IfExists", guarded|OptionCondition|OptionLifetime)
 	return t
 }()
 

@@ -154,7 +154,7 @@ var optionInfos = map[Option]optionInfo{
 	OptionReport:     {"", "ReportQuorum", "requests for a single key, because the others need many quorums", majority},
 	OptionSettle:     {"", "Settle", "Update", noSiblings},
 	OptionDatabase:   {"", "WithDatabase", "guarded keys; use Guarded(key)", ""},
-	OptionCondition:  {"", "IfMissing, IfExists and IfVersion", "guarded keys, and only in a Put or Delete of Guarded(key)", ""},
+	OptionCondition:  {"", "IfMissing, IfExists and IfVersion", "guarded keys, and only in a Put, Delete or Add of Guarded(key)", ""},
 	OptionKeepExpiry: {"", "KeepExpiry", "guarded keys, and only in a Change of Guarded(key)", ""},
 }
 

@@ -32,6 +32,9 @@ type Request struct {
 	Seeds   []string      // addresses, of OpJoin
 	Change  *Change       // of OpChange
 
+	// Increment makes an OpUpdate an OpHit, and an OpGuardedWrite an OpGuardedAdd.
+	Increment *Increment
+
 	// Context is what a write replaces. Of an OpGet it is what the client has seen, which the answer must
 	// cover. An OpUpdate, and a write with Options.Previous, must find it before they begin.
 	Context    version.Clock
@@ -193,6 +196,8 @@ type Result struct {
 	UnconfirmedItems []Item
 	// Number is the result of OpUpdate; see types.Result.
 	Number int64
+	// WindowLeft is the time until the counter of an OpHit expires. Machines do not set it.
+	WindowLeft time.Duration
 	// Found is what a transaction has found before its first step, with CodeOK or CodeConditionFailed. It is nil if the key was
 	// reserved for another transaction, and can be nil if the owner has answered a copy of the request.
 	Found *types.Snapshot

@@ -91,6 +91,15 @@ func check(ctx context.Context, of *users.Session, op core.Op, keys string) erro
 	return rules.CheckAccess(ctx, of, users.NeedOfOp(op), keys)
 }
 
+// checkRequest is check for a request of a stream.
+func checkRequest(ctx context.Context, of *users.Session, q *core.Request) error {
+	name := string(q.Key.Name())
+	if q.Increment != nil && q.Op.IsGuarded() { // it needs more rights than its base operation
+		return checkCall(ctx, of, dynamov1.Increments_AddGuarded_FullMethodName, name)
+	}
+	return check(ctx, of, q.Op, name)
+}
+
 // sessionOf returns a session for the client of a call.
 func (s *Service) sessionOf(ctx context.Context) *users.Session {
 	var c users.Client
@@ -141,7 +150,7 @@ func opOfRow(m *dynamov1.RowRequest) core.Op {
 		return core.OpGet
 	case *dynamov1.RowRequest_Delete:
 		return core.OpDelete
-	case *dynamov1.RowRequest_Update, *dynamov1.RowRequest_SetExpiry:
+	case *dynamov1.RowRequest_Update, *dynamov1.RowRequest_SetExpiry, *dynamov1.RowRequest_Hit:
 		return core.OpUpdate
 	}
 	return core.OpPut

@@ -45,7 +45,7 @@ func withUsers(t *testing.T) *users.Guard {
 
 // Each method needs something that package users knows, and each request of a stream is like one of them.
 func TestEachMethodHasItsNeed(t *testing.T) {
-	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc, dynamov1.Rows_ServiceDesc, dynamov1.Collections_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc, dynamov1.Rows_ServiceDesc, dynamov1.Collections_ServiceDesc, dynamov1.Increments_ServiceDesc} {
 		var names []string
 		for _, m := range d.Methods {
 			names = append(names, m.MethodName)
@@ -72,6 +72,9 @@ func TestEachMethodHasItsNeed(t *testing.T) {
 		}
 		if update, ok := one.Interface().(*dynamov1.UpdateRequest); ok {
 			update.Type, update.Changes = dynamov1.KeyType_KEY_TYPE_SET, []*dynamov1.Change{{Action: dynamov1.Action_ACTION_PUT}}
+		}
+		if hit, ok := one.Interface().(*dynamov1.HitRequest); ok {
+			hit.Window = uint64(time.Minute)
 		}
 		if row, ok := one.Interface().(*dynamov1.RowRequest); ok {
 			row.Op = &dynamov1.RowRequest_Get{Get: &dynamov1.GetRequest{Key: []byte("1")}}
@@ -112,6 +115,27 @@ func dialWithUsers(t *testing.T, f *fake) *grpc.ClientConn {
 		}
 	})
 	return conn
+}
+
+func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
+	conn := dialWithUsers(t, &fake{result: core.Result{Code: core.CodeOK}})
+	ann := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the secret")
+	stream, err := dynamov1.NewKVClient(conn).Stream(ann)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, allowed := range map[string]bool{"cart/1": true, "inbox/1": false} {
+		add := &dynamov1.GuardedAddRequest{Key: []byte(key)}
+		if _, err := dynamov1.NewIncrementsClient(conn).AddGuarded(ann, add); (err == nil) != allowed {
+			t.Errorf("a call for %s: %v", key, err)
+		}
+		if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{{Op: &dynamov1.Request_GuardedAdd{GuardedAdd: add}}}}); err != nil {
+			t.Fatal(err)
+		}
+		if m, err := stream.Recv(); err != nil || (m.Replies[0].GetFailure() == nil) != allowed {
+			t.Errorf("%s in a stream: %v, %v", key, m, err)
+		}
+	}
 }
 
 func TestRightsOfCalls(t *testing.T) {

@@ -58,6 +58,8 @@ func (e *encoder) add(c *call) {
 		s.reply.Result = c.page.Result
 	case c.request.Options.OnlyExpiry:
 		s.reply.Result = &dynamov1.Reply_Expiry{Expiry: expiryOf(&c.request, c.result)}
+	case c.request.Increment != nil:
+		s.reply.Result = &dynamov1.Reply_Updated{Updated: incrementedOf(&c.request, c.result)}
 	case c.request.Op == core.OpUpdate:
 		s.reply.Result = &dynamov1.Reply_Updated{Updated: updatedOf(&c.request, c.result)}
 	case c.request.Op == core.OpGuardedGet:

@@ -54,6 +54,10 @@ func (s *Service) parseRow(q *core.Request, m *dynamov1.RowRequest, r *dynamov1.
 		q.Op, inner, r.Op = core.OpGet, op.GetExpiry, &dynamov1.Request_GetExpiry{GetExpiry: op.GetExpiry}
 	case *dynamov1.RowRequest_SetExpiry:
 		q.Op, inner, r.Op = core.OpUpdate, op.SetExpiry, &dynamov1.Request_SetExpiry{SetExpiry: op.SetExpiry}
+	case *dynamov1.RowRequest_Hit:
+		q.Op = core.OpUpdate
+		inner = op.Hit
+		r.Op = &dynamov1.Request_Hit{Hit: op.Hit}
 	default:
 		q.Op = core.OpGet
 		return rules.Invalidf("the request has no known operation for a row")

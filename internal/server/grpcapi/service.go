@@ -78,6 +78,7 @@ func (s *Service) Register(to grpc.ServiceRegistrar) {
 	dynamov1.RegisterListsServer(to, s)
 	dynamov1.RegisterTypesServer(to, s)
 	dynamov1.RegisterGuardedServer(to, guardedService{service: s})
+	dynamov1.RegisterIncrementsServer(to, incrementsService{service: s})
 	dynamov1.RegisterExpiryServer(to, expiryService{service: s})
 	dynamov1.RegisterCollectionsServer(to, collectionsService{service: s})
 	dynamov1.RegisterRowsServer(to, rowsService{service: s})

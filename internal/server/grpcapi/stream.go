@@ -56,7 +56,7 @@ type session struct {
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
-	lists    sync.WaitGroup // goroutines that read pages, or wait
+	lists    sync.WaitGroup // goroutines that read pages, wait, or execute a core.Increment
 	ranges   atomic.Int32   // see maxRanges
 	enqueued atomic.Int32   // requests that the backend has not answered; see maxRunning
 
@@ -275,7 +275,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	var q core.Request
 	timeout, err := t.service.read(&q, r)
 	if err == nil && t.access != nil {
-		err = check(ctx, t.access, q.Op, string(q.Key.Name()))
+		err = checkRequest(ctx, t.access, &q)
 	}
 	code := core.CodeOK
 	if err == nil {
@@ -303,12 +303,15 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
 		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
-		if c.wait == nil {
+		switch {
+		case c.wait != nil:
+			t.acceptWait(ctx, c, timeout, r.Timeout != 0)
+		case q.Increment != nil:
+			t.startIncrement(ctx, c, timeout)
+		default:
 			t.enqueued.Add(1)
 			t.service.Backend.Enqueue(&c.request, timeout, c)
-			return
 		}
-		t.acceptWait(ctx, c, timeout, r.Timeout != 0)
 	}
 }
 
@@ -372,6 +375,10 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 		return s.parseGuardedPut(q, op.GuardedPut)
 	case *dynamov1.Request_GuardedDelete:
 		return parseGuardedWrite(q, op.GuardedDelete)
+	case *dynamov1.Request_GuardedAdd:
+		return parseGuardedAdd(q, op.GuardedAdd)
+	case *dynamov1.Request_Hit:
+		return s.parseHit(q, op.Hit)
 	}
 	q.Op = core.OpGet // so that the failure has no outcome of a write
 	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update, or one for expiries, rows or guarded keys")

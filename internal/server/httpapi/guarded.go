@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -83,6 +84,33 @@ func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
 	s.writeGuarded(w, r, c, cond)
 }
 
+// addGuarded adds to the integer in a guarded key, and answers with the sum.
+func (s *Server) addGuarded(w http.ResponseWriter, r *http.Request) {
+	c, _, ok := s.acceptGuarded(w, r, core.OpGuardedWrite)
+	if !ok {
+		return
+	}
+	body, release, ok := s.readValue(w, r, c)
+	if !ok {
+		return
+	}
+	defer release()
+	u, err := parseUpdate(types.Value, body)
+	if err == nil {
+		err = rules.SetGuardedAdd(&c.Request, u.Changes[0].Number, c.lifetime, time.Now())
+	}
+	if err != nil {
+		s.fail(w, r, refusal(c.Op, err))
+		return
+	}
+	result := s.do(w, r, c)
+	if result.Code != core.CodeOK {
+		s.fail(w, r, failed(c.Op, result))
+		return
+	}
+	s.writeJSON(w, http.StatusOK, counterJSON{Value: result.Number})
+}
+
 // deleteGuarded deletes a guarded key, if the condition holds.
 func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
 	if c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok && s.hasNoBody(w, r) {
@@ -136,13 +164,14 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 	if c.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
 		return err
 	}
+	storesValue := r.Method == http.MethodPut || r.Method == http.MethodPost
 	names := []string{"db", "timeout", "ttl", "expires", "wait"}
 	err = eachGuardedParam(r, names, func(name, value string) (err error) {
 		switch {
 		case name == "db":
 			c.Guarded.Database, err = parseDatabase(name, value)
-		case name != "timeout" && name != "wait" && r.Method != http.MethodPut:
-			err = rules.Invalidf("ttl and expires are only allowed for puts")
+		case name != "timeout" && name != "wait" && !storesValue:
+			err = rules.Invalidf("ttl and expires are only allowed for puts and increments")
 		default:
 			err = cmp.Or(s.parseParam(&c.params, name, value), c.checkWait(r))
 		}

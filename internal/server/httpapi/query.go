@@ -51,6 +51,7 @@ type params struct {
 	timeout  time.Duration // 0: not set
 	lifetime contract.Lifetime
 	wait     *time.Duration // nil: not set
+	window   time.Duration  // 0: not set
 
 	declinesContext bool // the answer must not have the header Dynamo-Context
 }
@@ -67,13 +68,22 @@ func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 	names := append(make([]string, 0, usualParams), "r", "w", "timeout", "quorum", "repair")
 	names = append(core.Flags.AppendFlags(names), "ttl", "expires", "wait")
 	if mayDeclineContext(r.URL.Path) {
-		names = append(names, "context")
+		names = append(names, "context", "window")
 	}
 	if isRow {
 		names = append(names, "row")
 	}
 	err = eachParam(rawQuery, names, "", func(name, value string) error { return s.parseParam(&p, name, value) })
-	return p, cmp.Or(err, p.checkWait(r))
+	return p, cmp.Or(err, p.checkWait(r), p.checkWindow(r))
+}
+
+// checkWindow refuses a window unless the request adds to a counter.
+func (p *params) checkWindow(r *http.Request) error {
+	addsToCounter := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, countersPrefix)
+	if p.window != 0 && !addsToCounter {
+		return rules.Invalidf("window is only allowed for POST %s{key}", countersPrefix)
+	}
+	return nil
 }
 
 // eachParam calls f for each parameter of a query, in the order of names. Only the one named repeatable may occur
@@ -119,6 +129,8 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		p.lifetime.TTL, err = parseTTL(value)
 	case "expires":
 		p.lifetime.Expires, err = parseExpires(value)
+	case "window":
+		p.window, err = parseWindow(value)
 	case "wait":
 		p.wait, err = parseWait(value)
 	case "context":
@@ -147,6 +159,14 @@ func parseTimeout(value string) (time.Duration, error) {
 		return 0, rules.Invalidf("the timeout is %q; it must be a duration such as 500ms or 2s, between %v and %v", value, rules.MinTimeout, rules.MaxTimeout)
 	}
 	return d, rules.CheckTimeout(d)
+}
+
+func parseWindow(value string) (time.Duration, error) {
+	d, ok := contract.ParseTTL(strings.TrimSpace(value))
+	if !ok {
+		return 0, rules.Invalidf("the window is %q; it must be a time with a unit, such as 90s or 1h, above 0 and at most 100 years", value)
+	}
+	return d, nil
 }
 
 func parseQuorum(value string) (core.Quorum, error) {

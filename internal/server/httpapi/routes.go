@@ -34,7 +34,7 @@ func read(handle http.HandlerFunc, more ...method) route {
 func (s *Server) newRoutes() map[string]route {
 	routes := map[string]route{
 		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}),
-		guardedPrefix:      read(s.getGuarded, method{http.MethodPut, s.putGuarded}, method{http.MethodDelete, s.deleteGuarded}),
+		guardedPrefix:      read(s.getGuarded, method{http.MethodPut, s.putGuarded}, method{http.MethodDelete, s.deleteGuarded}, method{http.MethodPost, s.addGuarded}),
 		guardedPath:        read(s.guardedKeys),
 		ttlPrefix:          read(s.getTTL, method{http.MethodPut, s.setTTL}, method{http.MethodDelete, s.setTTL}),
 		rowsPrefix:         read(s.getRows, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}, method{http.MethodPost, s.batch}),

@@ -89,6 +89,9 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 		q.Update = &u
 		err = s.Limits.Check(q)
 	}
+	if err == nil && c.window != 0 {
+		err = rules.SetHit(q, u.Changes[0].Number, c.window)
+	}
 	if err != nil {
 		s.fail(w, r, refusal(q.Op, err))
 		return
@@ -100,6 +103,10 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	h.setIn(w.Header())
 	if result.Code != core.CodeOK {
 		s.fail(w, r, failed(q.Op, result))
+		return
+	}
+	if c.window != 0 {
+		s.writeJSON(w, http.StatusOK, counterJSON{Value: result.Number, TTL: max(1, result.WindowLeft.Milliseconds())})
 		return
 	}
 	s.writeJSON(w, http.StatusOK, numberOf(&u, result.Number))
@@ -114,7 +121,7 @@ func numberOf(u *types.Update, n int64) any {
 			Changed int64 `json:"changed"`
 		}{n}
 	case len(u.Changes) == 1:
-		return counterJSON{n}
+		return counterJSON{Value: n}
 	}
 	return struct{}{}
 }

@@ -18,6 +18,7 @@ import (
 // counterJSON is the body of a counter, and of the answer to a change of a number.
 type counterJSON struct {
 	Value int64 `json:"value"`
+	TTL   int64 `json:"ttl_ms,omitempty"` // after an increment with a window: the milliseconds until it ends, at least 1
 }
 
 // setMembersJSON is the body of a set. Members that are not UTF-8 are in the second list.
@@ -50,7 +51,7 @@ func contentOf(r core.Result, typ types.Type, now int64) (body any, code core.Co
 	if !ok {
 		return nil, core.CodeNotNumber
 	}
-	return counterJSON{n}, core.CodeOK
+	return counterJSON{Value: n}, core.CodeOK
 }
 
 func membersOf(fields []types.Field) setMembersJSON {

@@ -295,7 +295,7 @@ paths:
       description: >
         Creates the counter if it does not exist. Two clients can get the same number, so do not use it for IDs. After the outcome
         `unknown`, do not retry: the increment can count twice, even with the same `Idempotency-Key`.
-      parameters: [*lifetime, *write]
+      parameters: [*lifetime, *write, window]
       requestBody: {description: 'Without a body, 1 is added.', json: CounterChange}
       responses:
         <<: *writeErrors
@@ -411,6 +411,19 @@ paths:
       description: The conditions are those of a write.
       parameters: [*guarded]
       responses: *guardedWritten
+    post:
+      operationId: addToGuarded
+      tags: [guarded]
+      summary: Add to a guarded key
+      description: >
+        Adds to the integer in the key in one step. A missing key counts as 0, unless the request has `If-Match: *`, which is its
+        only condition. Without `ttl` and `expires` the key keeps its expiry. After the outcome `unknown`, do not retry.
+      parameters: [*lifetime, *guarded]
+      requestBody: {description: 'Without a body, 1 is added.', json: CounterChange}
+      responses:
+        <<: *writeErrors
+        200: {description: The new number., json: Counter}
+        412: ConditionFailed
 
   /v1/guarded:
     get:
@@ -776,6 +789,12 @@ components:
       description: >
         The time to live, such as `90s`, `12h` or `7d`, of at most 100 years. It excludes `expires`. A change of a counter, set or
         map sets it for the whole key in the same step, and keeps the expiry without these two.
+      schema: {$ref: '#/components/schemas/Duration'}
+    window:
+      in: query
+      description: >
+        For rate limits: the time to live of a counter that has none yet. It excludes `ttl` and `expires`. The increment goes to
+        the key's first live owner, so concurrent ones get different numbers within one healthy datacentre.
       schema: {$ref: '#/components/schemas/Duration'}
     expires:
       in: query

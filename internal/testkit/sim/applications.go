@@ -144,6 +144,9 @@ func (v *visitor) countVisit() *operation {
 
 // limitRate counts a request. The first request of a window sets when the window ends.
 func (v *visitor) limitRate() *operation {
+	if v.w.plan.Transactions && v.rng.IntN(4) > 0 { // the others stand for older adapters
+		return v.hit(v.drawExpiry())
+	}
 	o := v.add(types.Value, "")
 	if o == nil {
 		return nil

@@ -149,6 +149,9 @@ func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
 	if wr.transaction() != nil && len(m.Adds) > 0 && !wr.hasAdded() { // transactionChecker checks that these steps had to be skipped
 		m.Adds, m.Removes = nil, nil
 	}
+	if wr.isHit() && !wr.hasSetExpiry() { // transactionChecker checks that the key had a TTL
+		m.Expiry = 0
+	}
 	switch executed := len(wr.mints) > 0; {
 	case wr == c.before, wr.transaction() != nil && !executed:
 		m.Outcome = audit.NotWritten

@@ -49,6 +49,9 @@ func (c transactionChecker) checkConditions(wr *write, r *core.Result) {
 	if wrote != must {
 		c.fail("condition", "write %d to %s has found a %v; it has written: %v, want %v", wr.number, wr.key.key, r.Found.Type, wrote, must)
 	}
+	if opensWindow := wrote && r.Found.Expires == 0; wr.isHit() && wr.hasSetExpiry() != opensWindow {
+		c.fail("condition", "hit %d of %s has found the expiry %d; it has set one: %v", wr.number, wr.key.key, r.Found.Expires, !opensWindow)
+	}
 }
 
 // mustAdd reports whether a step adds data to a key of a type.

@@ -59,6 +59,9 @@ func drawnOperations() (all []*operation) {
 		p := newPlan(seed, 20*time.Minute, seed == 0)
 		p.MixedShare, p.VaryQuorums, p.SeenShare, p.BlockingShare = 0.5, true, 0.5, 0.1
 		p.addMixedKeys()
+		if seed == 2 {
+			p.WithTransactions()
+		}
 		w := newWorld(p, nil)
 		w.run()
 		for _, a := range w.attempts {
@@ -109,7 +112,9 @@ func checkProto(t *testing.T, drawn []*operation) {
 	quorum := func(q core.Quorum) func(*operation) bool {
 		return func(o *operation) bool { return o.options.Quorum == q }
 	}
+	hit := func(o *operation) bool { return o.write.isHit() && o.options.FirstOwner }
 	used := map[string]func(*operation) bool{
+		"Increments.Hit": hit, "hit": hit, "window": hit, "number": hit,
 		"KV.Get": op(core.OpGet), "KV.Put": op(core.OpPut), "KV.Delete": op(core.OpDelete), "Lists.Keys": op(core.OpList),
 		"Types.Fields": func(o *operation) bool { return o.op == core.OpGet && o.options.Typed }, "Types.Update": op(core.OpUpdate),
 		"r": func(o *operation) bool { return o.options.R > 0 }, "w": func(o *operation) bool { return o.options.W > 0 },
@@ -198,6 +203,13 @@ func guardedNames() (names []string) {
 		}
 		if c.key.database != core.DefaultDatabase {
 			names = append(names, "database")
+		}
+	}
+	for _, k := range w.guarded.redis.all {
+		for _, call := range k.calls {
+			if len(call.commands) == 1 && call.commands[0].words[0] == "add" {
+				names = append(names, "Increments.AddGuarded")
+			}
 		}
 	}
 	return names

@@ -253,6 +253,7 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 		return pick(rng, []string{"sadd", field}, []string{"srem", field}, []string{"smembers"})
 	case n < 7:
 		return pick(rng, []string{"get"}, []string{"incr"}, []string{"incr"}, []string{"append", "7"},
+			pick(rng, []string{"add"}, []string{"add", "xx"}, []string{"add", "px", ttl}),
 			[]string{"eval", releaseScript, k.latest}, []string{"eval", renewScript, k.latest, ttl})
 	}
 	k.latest = value
@@ -292,6 +293,8 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 	case "unless":
 		s, _ := r.scripts.Load([]byte(unlessScript))
 		return s.Command([][]byte{key, other}, args[2:], false)
+	case "add":
+		return guardedAddition(key, c.words[1:], epoch+r.w.now)
 	case "rename":
 		args = append(args, other)
 	case "msetnx":

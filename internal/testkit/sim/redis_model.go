@@ -207,6 +207,8 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return "-2"
 	case "set":
 		return m.set(args[0], args[1:], sent)
+	case "add":
+		return m.add(args, sent)
 	case "get", "incr", "append", "eval":
 		return m.onString(name, args, sent)
 	case "sadd", "srem", "smembers":

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -50,6 +51,9 @@ func (d *drawing) drawTransaction() *operation {
 }
 
 func (d *drawing) multiOrScript() *operation {
+	if d.k.mixed.kind == counterKey && d.rng.IntN(3) == 0 {
+		return d.hit(d.drawExpiry())
+	}
 	if !d.w.plan.FirstOwner || d.rng.IntN(2) == 0 {
 		return d.multi()
 	}
@@ -61,6 +65,30 @@ func (d *drawing) multiOrScript() *operation {
 		}
 		return o
 	})
+}
+
+// hit returns an increment with a window as package increments sends it, or nil if the key has had enough numbers.
+func (d *drawing) hit(windowEnds time.Duration) *operation {
+	o := d.add(types.Value, "")
+	if o == nil {
+		return nil
+	}
+	wr := o.write
+	wr.update = core.HitUpdate(wr.update.Changes[0].Number, expiresOf(windowEnds))
+	wr.change.Expiry = windowEnds
+	o.options.FirstOwner = d.rng.IntN(10) > 0 // the others stand for the second try after a wrong clock
+	return o
+}
+
+// isHit reports whether a write is an increment with a window.
+func (wr *write) isHit() bool {
+	t := wr.transaction()
+	return t != nil && len(t.Steps) > 0 && t.Steps[0].If == types.IfTTL
+}
+
+// hasSetExpiry reports whether a write has minted an expiry.
+func (wr *write) hasSetExpiry() bool {
+	return slices.ContainsFunc(wr.mints, func(i int) bool { return wr.key.mints[i].setsExpiry })
 }
 
 // multi returns a transaction that mostly fits the kind of the key, or nil.

@@ -37,14 +37,23 @@ func newCounterAdd() *cobra.Command {
 		Short: "Add to a counter, and print the new number",
 		Long: `Add NUMBER, or 1, to a counter, and print the result. A counter begins at 0.
 
+With --window, concurrent additions get different results within one healthy
+datacentre. With --guarded they always do; read that key with
+'dynamo get --guarded'.
+
 After the exit code 5 the addition may have counted. Do not retry it: it can
 count twice, even with the same --idempotency-key.`,
 		Example: `  dynamo counter add visits
   dynamo counter add stock -5
-  dynamo counter add "rate/ada/$(date +%H%M)" --ttl 2m`,
+  dynamo counter add rate/ada --window 1m
+  dynamo counter add invoices --guarded`,
 		Args: cli.Arguments(1, 2),
 	}
-	return changer(cmd, countersPath, func(args []string) ([]byte, error) {
+	var q request
+	q.registerGuarded(cmd)
+	cmd.Flags().BoolVar(&q.ifExists, "if-exists", false, "with --guarded: only if the key exists")
+	cmd.Flags().String("window", "", `for a rate limit: the time to live of a counter that has none, such as 1m; --json prints the rest in "ttl_ms"`)
+	return q.changer(cmd, countersPath, func(args []string) ([]byte, error) {
 		n, err := amountIn(cmd, args)
 		return encode("add", n), err
 	})

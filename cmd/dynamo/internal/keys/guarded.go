@@ -36,6 +36,9 @@ func (q *request) checkKind(cmd *cobra.Command) error {
 	if q.guarded && cmd.Flags().Changed("row") {
 		return cli.Usagef(cmd, "--row and --guarded exclude each other, because rows have no conditional writes")
 	}
+	if q.guarded && cmd.Flags().Changed("window") {
+		return cli.Usagef(cmd, "--window and --guarded exclude each other, because only ordinary counters have windows")
+	}
 	if q.guarded {
 		others = []string{"context", "seen", "r", "w", "quorum", "repair", "latest", "idempotency-key"}
 		why = "does not apply to guarded keys, which have no siblings and always need a majority of their owners"

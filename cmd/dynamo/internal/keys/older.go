@@ -38,6 +38,10 @@ func missingFeature(r *nodehttp.Request, f nodehttp.Failure) string {
 		}[r.Path]
 	case strings.HasPrefix(f.Message, `the query parameter "row" is unknown`):
 		return "rows"
+	case strings.HasPrefix(f.Message, `the query parameter "window" is unknown`):
+		return "--window"
+	case f.Code == "method_not_allowed" && r.Path == nodehttp.GuardedPath:
+		return "increments of guarded keys"
 	case strings.HasPrefix(f.Message, `the query parameter "latest" is unknown`):
 		return "--latest"
 	case strings.HasPrefix(f.Message, `the query parameter "values" is unknown`):

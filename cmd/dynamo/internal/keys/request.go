@@ -84,7 +84,7 @@ func registerLifetime(cmd *cobra.Command, what string) {
 // queryOf returns the flags that are set and that the node checks. Its parameters have the same names.
 func queryOf(cmd *cobra.Command) url.Values {
 	query := url.Values{}
-	for _, name := range []string{"r", "w", "ttl", "expires", "quorum", "timeout", "repair", "db", "row"} {
+	for _, name := range []string{"r", "w", "ttl", "expires", "window", "quorum", "timeout", "repair", "db", "row"} {
 		if cmd.Flags().Changed(name) {
 			query.Set(name, cmd.Flag(name).Value.String())
 		}

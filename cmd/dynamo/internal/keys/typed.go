@@ -29,12 +29,19 @@ type typedJSON struct {
 	Changed *int64 `json:"changed,omitempty"` // members or fields that a change has created or removed
 	parts
 	Expires string `json:"expires,omitempty"`
+	TTL     int64  `json:"ttl_ms,omitempty"` // until the window of an increment ends
 }
 
 // sendTyped sends a request for a counter, a set or a map.
 func (q *request) sendTyped(cmd *cobra.Command, method, path, key string, body []byte) (t typedJSON, err error) {
 	r := requestOf(cmd, method, path, key, queryOf(cmd))
 	r.Body = body
+	if q.guarded {
+		r.Path = nodehttp.GuardedPath
+	}
+	if q.ifExists {
+		r.IfExists()
+	}
 	a, err := q.send(cmd, r)
 	if err != nil {
 		return t, q.explainFailure(cmd, r, a, err)
@@ -104,7 +111,11 @@ func reader(cmd *cobra.Command, path, jsonUsage string, pick func(q *request, t 
 
 // changer completes a command that changes the key in its first argument. bodyOf returns the change for the other ones.
 func changer(cmd *cobra.Command, path string, bodyOf func(args []string) ([]byte, error)) *cobra.Command {
-	var q request
+	return new(request).changer(cmd, path, bodyOf)
+}
+
+// changer is the function changer for a command that has further flags in q.
+func (q *request) changer(cmd *cobra.Command, path string, bodyOf func(args []string) ([]byte, error)) *cobra.Command {
 	q.register(cmd, `print {"context"}, with the new "value" of a number, or with how many members or fields were created or removed in "changed"`)
 	registerWrite(cmd)
 	registerLifetime(cmd, "whole key")

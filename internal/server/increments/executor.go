@@ -1,0 +1,85 @@
+package increments
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+)
+
+// Backend executes the requests that machines know.
+type Backend interface {
+	// Do is as in rules.Backend.
+	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	// Mono returns the time with which core.Request.BeginBy is compared.
+	Mono() time.Duration
+}
+
+// Executor executes the requests that have a core.Increment. It is safe for concurrent use.
+type Executor struct {
+	backend Backend
+	batches *batch.Runner
+
+	mu     sync.Mutex // guards closed, and is held while a job is added
+	closed bool
+}
+
+// New returns an Executor. An addition to a guarded key ends after guardedTimeout, even if its request allows more.
+func New(b Backend, guardedTimeout time.Duration) *Executor {
+	return &Executor{backend: b, batches: batch.New(batch.Options{
+		Limits: batch.Limits{Timeout: guardedTimeout, MaxBytes: core.MaxGuardedBytes},
+		Do: func(q *core.Request, timeout time.Duration) core.Result {
+			return b.Do(context.Background(), q, timeout) // several callers may wait for it
+		},
+	})}
+}
+
+// Do executes any request, like rules.Backend. The result of an increment has the new number in Number.
+func (e *Executor) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+	switch {
+	case q.Increment == nil:
+		return e.backend.Do(ctx, q, timeout)
+	case q.Op.IsGuarded():
+		return e.addGuarded(ctx, q, timeout)
+	}
+	return e.hit(ctx, q, timeout)
+}
+
+// Close refuses further additions to guarded keys, and waits for the running ones.
+func (e *Executor) Close() {
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
+	e.batches.Wait()
+}
+
+// start starts a job, and reports false if the Executor is closed.
+func (e *Executor) start(j *batch.Job) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.closed {
+		e.batches.Add(j)
+	}
+	return !e.closed
+}
+
+// sum adds an amount to the text of a key with a type. A missing key counts as 0.
+func sum(typ types.Type, text []byte, amount int64) (int64, core.Code) {
+	if typ == types.None {
+		return amount, core.CodeOK
+	}
+	if typ != types.Value {
+		return 0, core.CodeWrongType
+	}
+	before, isNumber := types.Number(text)
+	tooHigh := amount > 0 && before > math.MaxInt64-amount
+	tooLow := amount < 0 && before < math.MinInt64-amount
+	if !isNumber || tooHigh || tooLow {
+		return 0, core.CodeNotNumber
+	}
+	return before + amount, core.CodeOK
+}

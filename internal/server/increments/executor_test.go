@@ -1,0 +1,119 @@
+package increments
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// backendFunc is a Backend whose clock shows an hour.
+type backendFunc func(q *core.Request) core.Result
+
+func (f backendFunc) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result { return f(q) }
+
+func (backendFunc) Mono() time.Duration { return time.Hour }
+
+// slowKey is a guarded key whose requests with one operation wait until proceed is closed.
+type slowKey struct {
+	slow    core.Op
+	proceed chan struct{}
+	written []string
+}
+
+func (k *slowKey) do(q *core.Request) core.Result {
+	if q.Op == k.slow {
+		<-k.proceed
+	}
+	if q.Op == core.OpGuardedGet {
+		return core.Result{Code: core.CodeNotFound, Guarded: new(core.GuardedValue)}
+	}
+	k.written = append(k.written, string(q.Guarded.Write.Value.Data))
+	return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: 1}}
+}
+
+func guardedAdd() *core.Request {
+	return &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("k"), Guarded: &core.Guarded{Database: 1}, Increment: &core.Increment{Amount: 1}}
+}
+
+func TestAdditionsShareAWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		k := &slowKey{slow: core.OpGuardedGet, proceed: make(chan struct{})}
+		e := New(backendFunc(k.do), time.Minute)
+		numbers := make([]int64, 3)
+		var callers sync.WaitGroup
+		for i := range numbers {
+			callers.Go(func() { numbers[i] = e.Do(t.Context(), guardedAdd(), time.Minute).Number })
+			synctest.Wait()
+		}
+		close(k.proceed)
+		callers.Wait()
+		e.Close()
+		if !slices.Equal(numbers, []int64{1, 2, 3}) || !slices.Equal(k.written, []string{"3"}) {
+			t.Errorf("the callers got %v from the writes %q", numbers, k.written)
+		}
+	})
+}
+
+func TestOutcomeOfATimeout(t *testing.T) {
+	for _, c := range []struct {
+		slow    core.Op
+		outcome core.Outcome
+		writes  int
+	}{
+		{core.OpGuardedGet, core.NotWritten, 0},
+		{core.OpGuardedWrite, core.Unknown, 1},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
+			e := New(backendFunc(k.do), time.Minute)
+			r := e.Do(t.Context(), guardedAdd(), time.Second)
+			close(k.proceed)
+			e.Close()
+			if r.Code != core.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
+				t.Errorf("with a slow %v: %v, %v, and the writes %q", c.slow, r.Code, r.Outcome, k.written)
+			}
+		})
+	}
+}
+
+func TestAdditionsThatMustNotBegin(t *testing.T) {
+	k := new(slowKey)
+	e := New(backendFunc(k.do), time.Minute)
+	q := guardedAdd()
+	q.BeginBy = time.Minute
+	late := e.Do(t.Context(), q, time.Minute)
+	e.Close()
+	closed := e.Do(t.Context(), guardedAdd(), time.Minute)
+	if late.Code != core.CodeTimeout || closed.Code != core.CodeStopped || len(k.written) > 0 {
+		t.Errorf("late: %v; after Close: %v; writes: %q", late.Code, closed.Code, k.written)
+	}
+}
+
+func TestHitLeavesTheFirstOwnerOnlyForAWrongClock(t *testing.T) {
+	for _, c := range []struct {
+		ofFirstOwner core.Result
+		want         core.Code
+	}{
+		{core.NotExecuted(core.CodeWrongClock), core.CodeOK},
+		{core.NotExecuted(core.CodeOverloaded), core.CodeOverloaded},
+		{core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.CodeTimeout},
+	} {
+		e := New(backendFunc(func(q *core.Request) core.Result {
+			if q.Options.FirstOwner {
+				return c.ofFirstOwner
+			}
+			return core.Result{Code: core.CodeOK, Found: new(types.Snapshot)}
+		}), time.Minute)
+		hit := &core.Request{Op: core.OpUpdate, Key: core.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
+		if r := e.Do(t.Context(), hit, time.Minute); r.Code != c.want {
+			t.Errorf("after %v at the first owner: %v, want %v", c.ofFirstOwner.Code, r.Code, c.want)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package increments
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// hit executes a core.OpHit.
+func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+	now := time.Now()
+	deadline := now.Add(timeout)
+	expires := now.Add(q.Increment.Window).UnixNano()
+
+	atFirstOwner := transactionOf(q, expires)
+	atFirstOwner.Options.FirstOwner = true
+	r := e.backend.Do(ctx, atFirstOwner, timeout)
+	if r.Code == core.CodeWrongClock && r.Outcome == core.NotWritten {
+		// An owner with a wrong clock stays alive, so a retry at any node would reach it again. An inexact count is better than none.
+		r = e.backend.Do(ctx, transactionOf(q, expires), time.Until(deadline))
+	}
+	if r.Code != core.CodeOK {
+		return r
+	}
+	if r.Found != nil {
+		return withCount(r, q.Increment.Amount, expires)
+	}
+
+	// The owner has recognized a repeat of the request, and does not know what the first execution has found. The present
+	// count includes this hit.
+	options := core.Options{Typed: true, R: q.Options.R, Quorum: q.Options.Quorum}
+	read := &core.Request{Op: core.OpGet, Key: q.Key, Context: r.Context, HasContext: true, Options: options}
+	present := e.backend.Do(ctx, read, time.Until(deadline))
+	if present.Code != core.CodeOK && present.Code != core.CodeNotFound {
+		return core.Result{Code: present.Code, Outcome: core.Unknown}
+	}
+	r.Found = types.SnapshotOf(present.Set, time.Now().UnixNano())
+	if r = withCount(r, 0, expires); r.Code != core.CodeOK {
+		r.Outcome = core.Unknown // another write may have replaced the counter after the hit
+	}
+	return r
+}
+
+// transactionOf returns the request that the machines get for a hit. It is a copy, because they change it.
+func transactionOf(hit *core.Request, expires int64) *core.Request {
+	q := *hit
+	q.Increment = nil
+	q.Update = core.HitUpdate(hit.Increment.Amount, expires)
+	return &q
+}
+
+// withCount completes the result of a transaction from what it has found. expires is the end of a new window.
+func withCount(r core.Result, amount, expires int64) core.Result {
+	var text []byte
+	if r.Found.Type == types.Value {
+		text = r.Found.Fields[0].Value
+	}
+	count, code := sum(r.Found.Type, text, amount)
+	if code != core.CodeOK {
+		return core.NotExecuted(code) // the owner has skipped the steps for the same reason
+	}
+	end := time.Unix(0, cmp.Or(r.Found.Expires, expires))
+	r.Number = count
+	r.WindowLeft = max(1, time.Until(end))
+	return r
+}
