@@ -49,7 +49,7 @@ clients/python/.build/installed: clients/python/requirements-build.txt
 	@rm -rf $(@D) && $(EXAMPLES_PIP) --target $(@D) --requirement $< && touch $@
 
 clients/typescript/dist/index.js: clients/typescript/node_modules $(wildcard clients/typescript/src/*.ts)
-	@cd clients/typescript && npm run --silent prepack >&2 && touch dist/index.js
+	@cd clients/typescript && npm run --silent prepare >&2 && touch dist/index.js
 
 clients/%/node_modules: clients/%/package-lock.json
 	@cd $(@D) && npm ci --include dev --ignore-scripts --no-audit --no-fund --loglevel=error >&2
