@@ -1,6 +1,6 @@
 """Writes dynamo_kv/_sync from dynamo_kv/_async, so that both clients have one source.
 
-Only system.py is written for each of them. With --check, this fails if a file is out of date.
+Only order.py and system.py are written for each of them. With --check, this fails if a file is out of date.
 """
 
 import re
@@ -31,7 +31,7 @@ def translate(source: Path, target: Path) -> str:
 def main() -> None:
     package = Path(__file__).parent / "dynamo_kv"
     for source in (package / "_async").glob("[a-z]*.py"):
-        if source.name == "system.py":
+        if source.name in ("order.py", "system.py"):
             continue
         target = package / "_sync" / source.name
         text = translate(source, target)

@@ -30,6 +30,25 @@ func TestSuitesOfFrameworks(t *testing.T) {
 	t.Log(c.run(t, "../node_modules/.bin/vitest", "run", "--no-cache", "keyv.spec.mjs"))
 }
 
+func TestAdaptersAgainstMemory(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, false)
+	c.run(t, "python3", "-m", "unittest", "test_memory")
+	c.run(t, "node", "memory.test.mjs")
+}
+
+func TestLimitersWithFrozenOwner(t *testing.T) {
+	t.Parallel()
+	for _, hits := range [][]string{{"python3", "-m", "unittest", "test_frozen"}, {"node", "frozen.test.mjs"}} {
+		t.Run(hits[0], func(t *testing.T) {
+			c := startCluster(t, false)
+			c.run(t, hits...) // a node forwards writes only to peers whose clock it has read
+			must(t, c.inject("freeze"))
+			c.run(t, hits...)
+		})
+	}
+}
+
 // The shops are web applications with sessions, a cache, and a limit of five hits an hour.
 var shops = map[string][]string{"python": {"python3", "shop.py"}, "node": {"node", "shop.mjs"}}
 

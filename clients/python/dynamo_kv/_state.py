@@ -4,6 +4,7 @@ import json
 import threading
 from collections import OrderedDict
 from collections.abc import Iterator
+from typing import Literal
 
 from ._errors import DynamoError, UnavailableError, error_of
 from ._local import Local
@@ -15,6 +16,7 @@ BATCH_BYTES = 4 << 20  # nodes allow 16 MiB
 SECONDS_PER_REQUEST = 0.005  # of a batch, added to its time limit
 
 Name = tuple[bytes | None, bytes]  # the collection, if there is one, and the key
+Access = Literal["read", "write", "increment"]  # an increment is a write that waits for no other increment
 
 
 class Seen:

@@ -88,6 +88,14 @@ class RequestReport:
 
 
 @dataclass(frozen=True)
+class Hit:
+    """The window of a rate limit after a hit."""
+
+    count: int
+    ttl: float  # seconds until the window ends
+
+
+@dataclass(frozen=True)
 class GuardedValue:
     """The state of a guarded key. A missing key has no value and the version 0."""
 

@@ -58,7 +58,7 @@ def query_of(options: Mapping[str, object], own: Json) -> Json:
 
 def parameter(name: str, value: Any) -> Data:
     """Returns the value of a parameter as nodes expect it."""
-    if name in ("ttl", "wait", "timeout"):
+    if name in ("ttl", "wait", "timeout", "window"):
         return f"{math.ceil(seconds(value) * 1000)}ms"
     if isinstance(value, datetime):
         return value.astimezone(UTC).isoformat()
@@ -110,6 +110,7 @@ class Request:
     headers: dict[str, str | None] = field(default_factory=dict)
     body: bytes = b""
     repeatable: bool = True  # may be retried after the outcome unknown
+    urgent: bool = False  # the caller prefers the outcome unknown to a wait beyond one attempt
     missing_ok: bool = False  # not_found is a response, not an error
     extra_time: float = 0  # seconds that the node may need beyond those of a simple request
     accept: Callable[[Response], None] | None = None  # raises UnavailableError to ask for a retry

@@ -1,22 +1,28 @@
 """Tests of what the adapters promise beyond the suites of their frameworks."""
 
+import asyncio
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from hashlib import sha256
 from unittest.mock import patch
 from uuid import uuid4
 
-from django.conf import settings
 from django.contrib.sessions.backends.base import UpdateError
+from django_settings import configure_django
 from nodes import ADDRESSES, PATIENT
 
-from dynamo_kv import Client, NotFoundError
+from dynamo_kv import Client, Map, NotFoundError, RequestReport
 from dynamo_kv.django.cache import DynamoCache
 from dynamo_kv.django.sessions import SessionStore
 from dynamo_kv.limits import DynamoStorage
 
-settings.configure(SECRET_KEY=uuid4().hex, SESSION_DYNAMO={"LOCATION": ADDRESSES, "OPTIONS": PATIENT})
+configure_django()
+
+
+def key_of(session: SessionStore) -> str:
+    return "django/session/" + sha256(str(session.session_key).encode()).hexdigest()
 
 
 class AdaptersTest(unittest.TestCase):
@@ -35,11 +41,84 @@ class AdaptersTest(unittest.TestCase):
         session["user"] = "ada"
         session.save()
         self.assertEqual(SessionStore(session.session_key).load(), {"user": "ada"})
+        before_logout = self.db.map(key_of(session)).get()
         SessionStore(session.session_key).flush()
         self.assertRaises(UpdateError, session.save)
-        with patch.object(session, "exists", return_value=True):  # the logout comes after the check
+        with patch.object(Map, "get", return_value=before_logout):  # the logout comes after the check
             session.save()
         self.assertEqual(SessionStore(session.session_key).load(), {})
+
+    def test_second_copy_of_the_login_does_not_undo_a_logout(self) -> None:
+        year = 365 * 86_400
+        session = SessionStore()
+        session.set_expiry(year)
+        session.save()
+        stored = self.db.map(key_of(session))
+        login = stored.get()
+        SessionStore(session.session_key).flush()
+        self.assertEqual(stored.get(), {"ended": b""})
+        self.assertAlmostEqual(self.db.expiry(key_of(session)).get() or 0, year, delta=300)
+        stored.update(login)  # as from a node that was cut off
+        self.assertFalse(session.exists(str(session.session_key)))
+        session.save(must_create=True)
+        self.assertTrue(session.exists(str(session.session_key)))
+
+    def test_session_of_release_0_6_is_valid_under_a_deleted_id(self) -> None:
+        session = SessionStore(uuid4().hex)
+        session.delete()
+        self.db.map(key_of(session)).update({"created": "", "data": session.encode({"user": "ada"})})
+        self.assertEqual(session.load(), {"user": "ada"})
+        session.delete()
+        self.assertEqual(session.load(), {})
+
+    def test_concurrent_counts_differ_and_take_one_request_each(self) -> None:
+        paths = []
+
+        def note(report: RequestReport) -> None:
+            if report.path != "/health" and not report.error:
+                paths.append(report.path)
+
+        options = {"prefix": self.prefix, "on_request": note, **PATIENT}
+        caches = [DynamoCache(node, {"OPTIONS": options}) for node in ADDRESSES.split(",")]
+        storages = [DynamoStorage(f"dynamo://{node}", **options) for node in ADDRESSES.split(",")]
+        self.cache().set("n", 0)
+        with ThreadPoolExecutor(30) as pool:
+            self.assertCountEqual(pool.map(lambda cache: cache.incr("n"), caches * 10), range(1, 31))
+            self.assertCountEqual(pool.map(lambda limit: limit.incr("n", 3600), storages * 10), range(1, 31))
+        self.assertEqual(len(paths), 60)
+
+    def test_no_task_overtakes_a_call_for_many_keys(self) -> None:
+        cache = self.cache()
+
+        async def overlap() -> object:
+            return await asyncio.gather(
+                cache.aset_many({"a": 1, "b": 2}),
+                cache.aget_many("ab"),
+                cache.adelete_many("ab"),
+                cache.aget("b"),
+            )
+
+        self.assertEqual(asyncio.run(overlap()), [[], {"a": 1, "b": 2}, None, None])
+
+    def test_cache_increments_beyond_64_bits(self) -> None:
+        cache = self.cache()
+        cache.set("n", 1)
+        self.assertEqual([cache.incr("n", 2**64), cache.incr("n")], [2**64 + 1, 2**64 + 2])
+
+    def test_value_that_is_too_large_removes_the_old_one(self) -> None:
+        for cache in self.cache(), self.cache(guarded=False):
+            for large in bytes(1 << 20), bytes(20 << 20):
+                cache.set_many({"a": "old", "b": "old"})
+                with self.assertLogs("dynamo_kv", "WARNING"):
+                    self.assertEqual(cache.set_many({"a": large, "b": "new"}), ["a"])
+                    self.assertEqual([cache.add("a", large), cache.add("b", large)], [False, False])
+                self.assertEqual(cache.get_many("ab"), {"b": "new"})
+
+    def test_hash_of_a_long_key_is_another_key(self) -> None:
+        storage = self.storage()
+        storage.incr("k" * 3000, 10**12)
+        hashed = next(self.db.keys(self.prefix)).removeprefix(self.prefix)
+        self.assertEqual(storage.incr(hashed, 3600), 1)
 
     def test_invented_cookie_gets_a_new_session(self) -> None:
         session = SessionStore("x" * 4000)

@@ -8,8 +8,12 @@ from itertools import islice
 from threading import Thread
 from typing import Any
 
+from nodes import PATIENT
+
 from dynamo_kv import AccessError, BatchError, Client, Current, Listed, Progress, UnavailableError
 from dynamo_kv.asyncio import Client as AsyncClient
+from dynamo_kv.django.cache import DynamoCache
+from dynamo_kv.limits import DynamoStorage
 
 
 def failure(code: str, outcome: str = "not_written", message: str = "") -> object:
@@ -27,7 +31,8 @@ class AnswersTest(unittest.TestCase):
                 self.body = self.rfile.read(int(self.headers["Content-Length"]))
                 status, body = answers[len(sent)]
                 sent.append(self)
-                self.wfile.write(f"HTTP/1.0 {status}\r\nDynamo-Context: c{len(sent)}\r\n\r\n".encode())
+                head = f"HTTP/1.0 {status}\r\nDynamo-Context: c{len(sent)}\r\nETag: 7\r\n\r\n"
+                self.wfile.write(head.encode())
                 self.wfile.write(json.dumps(body).encode() + b"\n")
 
             do_PUT = do_POST = do_GET  # noqa: N815
@@ -44,6 +49,17 @@ class AnswersTest(unittest.TestCase):
         self.assertTrue(caught.exception.may_be_stored)
         first, second = (request.headers["Idempotency-Key"] for request in self.sent)
         self.assertTrue(first and first == second)
+
+    def test_limit_counts_at_a_release_without_windows(self) -> None:
+        refusal = failure("invalid_request", message='the query parameter "window" is unknown')
+        self.serve((200, ""), (400, refusal), (200, {"value": 1}), (200, {}), (200, ""))
+        self.assertEqual(DynamoStorage(f"dynamo://{self.address}", **PATIENT).incr("k", 60), 1)
+        self.assertIn("ttl=60000ms", self.sent[-1].path)
+
+    def test_cache_counts_at_a_release_without_guarded_increments(self) -> None:
+        self.serve((200, ""), (405, failure("method_not_allowed")), (200, 41), (200, ""))
+        self.assertEqual(DynamoCache(self.address, {"OPTIONS": PATIENT}).incr("k"), 42)
+        self.assertEqual((self.sent[-1].body, self.sent[-1].headers["If-Match"]), (b"42", '"7"'))
 
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")

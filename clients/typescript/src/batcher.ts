@@ -1,6 +1,7 @@
 import { Batch } from "./batch.js";
 import type { Cluster } from "./cluster.js";
 import type { Operation } from "./operation.js";
+import type { Order } from "./order.js";
 import type { Result } from "./results.js";
 import { afterTurn } from "./runtime.js";
 import type { Options } from "./wire.js";
@@ -15,7 +16,10 @@ export class Batcher {
   readonly #open = new Map<AbortSignal | undefined, Map<string, Batch>>();
   #unsent: Batch[] = [];
 
-  constructor(readonly cluster: Cluster) {}
+  constructor(
+    readonly cluster: Cluster,
+    readonly order: Order = cluster.order,
+  ) {}
 
   /** Runs an operation at the end of this turn of the event loop, together with others that have equal options. */
   one(operation: Operation, rowsPath: string | undefined, { r, w, quorum, signal, timeoutMs }: Options): Promise<Result> {

@@ -67,7 +67,7 @@ export function nameFromBase64(text: string): string {
   return isText ? name : String.fromCharCode(...Array.from(bytes, (byte) => (byte < 128 ? byte : ESCAPE_BASE + byte)));
 }
 
-function hex(byte: number): string {
+export function hex(byte: number): string {
   return byte.toString(16).padStart(2, "0").toUpperCase();
 }
 

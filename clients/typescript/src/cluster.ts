@@ -3,6 +3,7 @@
 import { toBase64 } from "./bytes.js";
 import { aborted, DynamoError, UnavailableError } from "./errors.js";
 import { Node, type NodeOptions } from "./node.js";
+import { KeyOrder } from "./order.js";
 import { LockQueues, Queue } from "./queue.js";
 import { sleep } from "./runtime.js";
 import { duration, type Query, type Reply, type Request } from "./wire.js";
@@ -38,6 +39,7 @@ export function backoff(failures: number): number {
 export class Cluster {
   nodes: [Node, ...Node[]];
   readonly timeoutMs: number;
+  readonly order: KeyOrder;
   readonly lockQueues = new LockQueues();
   readonly #attemptMs: number;
   /** The order of the nodes without failures. */
@@ -67,6 +69,7 @@ export class Cluster {
     if (!first) throw new TypeError("the client needs at least one address");
     this.nodes = [first, ...others];
     this.timeoutMs = Number(timeoutMs);
+    this.order = new KeyOrder(this.timeoutMs);
     this.#attemptMs = attemptTimeoutMs;
     this.#preferred = nodes;
     this.#queues = { requests: new Queue(maxInFlight), locks: new Queue(maxInFlight) };
@@ -151,7 +154,8 @@ export class Cluster {
     if (request.once && performance.now() - node.answered > PROBE_AFTER_MS) {
       await probe(node, Math.min(patience, left()), request.signal);
     }
-    const limit = request.once ? left() : Math.min(patience, left()); // without a retry, giving up early gains nothing
+    const usesAllTime = request.once && !request.urgent; // without a retry, giving up early gains nothing
+    const limit = usesAllTime ? left() : Math.min(patience, left());
     // Browsers cache a preflight for each URL, so the parameter should rarely change.
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
     const query: Query = { timeout: duration(Number(share.toPrecision(2))), ...request.query };

@@ -2,6 +2,7 @@ import { check, LIMITS, type None } from "./arguments.js";
 import { type Data, snapshot, toText } from "./bytes.js";
 import { backoff, type Cluster } from "./cluster.js";
 import { ConditionFailedError } from "./errors.js";
+import type { Access } from "./order.js";
 import { sleep } from "./runtime.js";
 import { type Limits, type Reply, type Request, requestOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
@@ -36,14 +37,19 @@ export function guardedValue(reply: Reply): GuardedValue {
 
 /** A linearizable key. Its writes are not retried once they may be stored. */
 export class Guarded {
+  /** For the order of calls. */
+  readonly #name: string;
+
   constructor(
     private readonly cluster: Cluster,
     private readonly key: GuardedKey,
-  ) {}
+  ) {
+    this.#name = `${key.path}?db=${key.db ?? 1}`;
+  }
 
   async get(options?: Limits, ...extra: None): Promise<GuardedValue> {
     check("get", extra, options, LIMITS);
-    return guardedValue(await this.cluster.call(guardedRequest("GET", this.key, options)));
+    return guardedValue(await this.#call("read", guardedRequest("GET", this.key, options)));
   }
 
   /** Returns the key's state as soon as it meets a condition, or undefined when `waitMs` is over. */
@@ -53,18 +59,32 @@ export class Guarded {
     ...extra: None
   ): Promise<GuardedValue | undefined> {
     check("waitFor", extra, options, ["waitMs", ...LIMITS]);
+    await this.cluster.order.run([this.#name], "read", options, async () => {}); // only waits for earlier writes
     return this.cluster.poll(guardedRequest("GET", this.key, options), guardedValue, condition, options.waitMs);
   }
 
   /** Returns the new version. */
   async put(value: Data, options?: GuardedOptions, ...extra: None): Promise<bigint> {
     check("put", extra, options, ["ifVersion", "ttlMs", "expires", ...LIMITS]);
-    return (await this.cluster.call({ ...guardedRequest("PUT", this.key, options), body: snapshot(value), once: true })).version;
+    return (await this.#call("write", { ...guardedRequest("PUT", this.key, options), body: snapshot(value), once: true }))
+      .version;
   }
 
   async delete(options?: Pick<GuardedOptions, "ifVersion"> & Limits, ...extra: None): Promise<void> {
     check("delete", extra, options, ["ifVersion", ...LIMITS]);
-    await this.cluster.call({ ...guardedRequest("DELETE", this.key, options), once: true });
+    await this.#call("write", { ...guardedRequest("DELETE", this.key, options), once: true });
+  }
+
+  /** Adds to an integer, and returns the sum. A missing key counts as 0. Without `ttlMs` or `expires`, the key keeps its TTL. */
+  async add(
+    amount: number | bigint = 1,
+    options?: Omit<GuardedOptions, "ifVersion"> & { ifExists?: boolean },
+    ...extra: None
+  ): Promise<number> {
+    check("add", extra, options, ["ifExists", "ttlMs", "expires", ...LIMITS]);
+    const request: Request = { ...guardedRequest("POST", this.key, options), body: `{"add":${BigInt(amount)}}`, once: true };
+    if (options?.ifExists) request.headers = { "If-Match": "*" };
+    return (await this.#call("increment", request)).json<{ value: number }>().value;
   }
 
   /** Stores the result of `change`. If another write comes first, it starts again, until the timeout. */
@@ -85,5 +105,9 @@ export class Guarded {
       }
       await sleep(backoff(conflicts) / 4, options.signal);
     }
+  }
+
+  #call(access: Access, request: Request): Promise<Reply> {
+    return this.cluster.order.run([this.#name], access, request, (left) => this.cluster.call(left));
   }
 }

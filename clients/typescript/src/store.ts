@@ -1,11 +1,12 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
-import { type Data, percentEncode, snapshot, toBytes, uniqueId } from "./bytes.js";
+import { type Data, snapshot, toBytes, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { BatchError, DynamoError } from "./errors.js";
 import { type Operation, singleRequest } from "./operation.js";
+import { type Access, nameOf } from "./order.js";
 import { type Result, resultOf } from "./results.js";
-import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf } from "./typed.js";
+import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
 import { duration, type Options, pathOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 export interface GetOptions extends Options {
@@ -45,8 +46,7 @@ export class Store {
 
   async get(key: Data, options: GetOptions = {}, ...extra: None): Promise<Result> {
     check("get", extra, options, GET);
-    const read = this.#readOf(key, options.seen);
-    return this.#remember(read, await this.batcher.one(read, this.#rowsPath, options));
+    return await this.#one(readOf(key, options.seen), options);
   }
 
   /** Returns the key's state as soon as it meets a condition, or undefined when `waitMs` is over. */
@@ -57,7 +57,8 @@ export class Store {
     ...extra: None
   ): Promise<Result | undefined> {
     check("waitFor", extra, options, ["waitMs", ...READ]);
-    const read = this.#readOf(key);
+    const read = readOf(key);
+    await this.batcher.order.run([this.#id(key)], "read", options, async () => this.#addSeen(read));
     const result = await this.cluster.poll(singleRequest(read, this.#rowsPath, options), resultOf, condition, options.waitMs);
     return result && this.#remember(read, result);
   }
@@ -66,7 +67,7 @@ export class Store {
   async put(key: Data, value: Data, options: PutOptions = {}, ...extra: None): Promise<string | undefined> {
     check("put", extra, options, PUT);
     const write = writeOf(key, snapshot(value), options);
-    return this.#remember(write, await this.batcher.one(write, this.#rowsPath, options)).context;
+    return (await this.#one(write, options)).context;
   }
 
   /** Deletes the values that `context` covers. Without a context, it deletes all values. */
@@ -74,7 +75,7 @@ export class Store {
     check("delete", extra, options, DELETE);
     const write = writeOf(key, undefined, { ...options, overwrite: !options.context });
     if (options.context === "") return ""; // of a read that has found nothing
-    return this.#remember(write, await this.batcher.one(write, this.#rowsPath, options)).context;
+    return (await this.#one(write, options)).context;
   }
 
   /** Replaces all siblings with the result of `change`. A concurrent write stays as a sibling. */
@@ -93,8 +94,8 @@ export class Store {
   /** Reads any number of keys in batches, and returns the results in order. It throws the first error. */
   async getMany(keys: Iterable<Data>, options: Options = {}, ...extra: None): Promise<Result[]> {
     check("getMany", extra, options, READ);
-    const reads = listOf(keys).map((key) => this.#readOf(key));
-    return (await this.#many(reads, options)).map((outcome) => {
+    const reads = listOf(keys).map((key) => readOf(key));
+    return (await this.#many(reads, "read", options)).map((outcome) => {
       if (outcome.status === "rejected") throw outcome.reason;
       return outcome.value;
     });
@@ -106,7 +107,7 @@ export class Store {
     const entries = entriesOf(values);
     const keys = entries.map(([key]) => key);
     const writes = entries.map(([key, value]) => writeOf(key, snapshot(value), options));
-    throwFailures(keys, await this.#many(writes, options));
+    throwFailures(keys, await this.#many(writes, "write", options));
   }
 
   /** Deletes any number of keys in batches. This is no transaction; see BatchError. */
@@ -114,44 +115,59 @@ export class Store {
     check("deleteMany", extra, options, ["overwrite", ...READ]);
     const listed = listOf(keys);
     const writes = listed.map((key) => writeOf(key, undefined, { overwrite: true }));
-    throwFailures(listed, await this.#many(writes, options));
+    throwFailures(listed, await this.#many(writes, "write", options));
   }
 
   counter(key: Data, ...extra: None): Counter {
     check("counter(key)", extra);
-    return new Counter(this.cluster, ...this.#locate("counters", key));
+    return new Counter(this.cluster, this.batcher.order, this.#locate("counters", key));
   }
 
   set(key: Data, ...extra: None): DynamoSet {
     check("set(key), which returns a set of members; to store a value, use put", extra);
-    return new DynamoSet(this.cluster, ...this.#locate("sets", key));
+    return new DynamoSet(this.cluster, this.batcher.order, this.#locate("sets", key));
   }
 
   map(key: Data, ...extra: None): DynamoMap {
     check("map(key)", extra);
-    return new DynamoMap(this.cluster, ...this.#locate("maps", key));
+    return new DynamoMap(this.cluster, this.batcher.order, this.#locate("maps", key));
   }
 
   expiry(key: Data, ...extra: None): Expiry {
     check("expiry(key)", extra);
-    return new Expiry(this.cluster, ...this.#locate("ttl", key));
+    return new Expiry(this.cluster, this.batcher.order, this.#locate("ttl", key));
   }
 
   get #rowsPath(): string | undefined {
     return this.collectionName === undefined ? undefined : pathOf("rows", this.collectionName);
   }
 
-  #locate(route: string, key: Data): [path: string, row: Data | undefined] {
-    return this.collectionName === undefined
-      ? [pathOf(route, key), undefined]
-      : [pathOf(route, this.collectionName), toBytes(key)];
+  #locate(route: string, key: Data): Place {
+    const name = this.#id(key);
+    if (this.collectionName === undefined) return { name, path: pathOf(route, key), row: undefined };
+    return { name, path: pathOf(route, this.collectionName), row: toBytes(key) };
   }
 
-  #readOf(key: Data, seen?: string): Operation {
-    return { op: "get", key: snapshot(key), seen: seen || this.contexts?.get(this.#id(key)), mayBeStored: false };
+  #one(operation: Operation, options: Options): Promise<Result> {
+    const access = operation.op === "get" ? "read" : "write";
+    return this.batcher.order.run([this.#id(operation.key)], access, options, (left) => {
+      this.#addSeen(operation);
+      const sending = this.batcher.one(operation, this.#rowsPath, left);
+      return this.contexts ? sending.then((result) => this.#remember(operation, result)) : sending;
+    });
   }
 
-  async #many(operations: Operation[], options: Options): Promise<PromiseSettledResult<Result>[]> {
+  async #many(operations: Operation[], access: Access, options: Options): Promise<PromiseSettledResult<Result>[]> {
+    const names = operations.map(({ key }) => this.#id(key));
+    try {
+      return await this.batcher.order.run(names, access, options, (left) => this.#sendMany(operations, left));
+    } catch (reason) {
+      return operations.map(() => ({ status: "rejected", reason })); // none was sent
+    }
+  }
+
+  async #sendMany(operations: Operation[], options: Options): Promise<PromiseSettledResult<Result>[]> {
+    for (const operation of operations) this.#addSeen(operation);
     const outcomes = await this.batcher.many(operations, this.#rowsPath, options);
     for (const [i, operation] of operations.entries()) {
       if (outcomes[i]?.status === "fulfilled") this.#remember(operation, outcomes[i].value);
@@ -160,7 +176,12 @@ export class Store {
   }
 
   #id(key: Data): string {
-    return `${percentEncode(this.collectionName ?? "")}/${percentEncode(key)}`;
+    return nameOf(key, this.collectionName);
+  }
+
+  /** Gives a read the context of the session. It must have its turn, so that this covers the writes for which it has waited. */
+  #addSeen(operation: Operation): void {
+    if (operation.op === "get") operation.seen ||= this.contexts?.get(this.#id(operation.key));
   }
 
   /** Keeps the context of a result in the session, and returns the result. */
@@ -175,6 +196,10 @@ export class Store {
     if (oldest && this.contexts.size > SESSION_KEYS) this.contexts.delete(oldest);
     return result;
   }
+}
+
+function readOf(key: Data, seen?: string): Operation {
+  return { op: "get", key: snapshot(key), seen, mayBeStored: false };
 }
 
 function writeOf(key: Data, value: Data | undefined, options: PutOptions): Operation {

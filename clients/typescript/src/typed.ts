@@ -1,8 +1,9 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import { type Data, toBase64, toText, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
+import type { Access, Order } from "./order.js";
 import { type ContentJson, fieldsOf, membersOf } from "./results.js";
-import { type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
+import { duration, type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
 
 /** Pairs of a name and a value: an object, a Map or an array. */
 export type Entries = Record<string, Data> | Iterable<readonly [Data, Data]>;
@@ -18,19 +19,40 @@ export function listOf(names: Data | Iterable<Data>): Data[] {
   return typeof names === "string" || ArrayBuffer.isView(names) ? [names as Data] : [...names];
 }
 
+/** Where a key or a row is. */
+export interface Place {
+  /** For the order of calls. */
+  name: string;
+  path: string;
+  row: Data | undefined;
+}
+
+/** The window of a rate limit after a hit. */
+export interface Hit {
+  count: number;
+  /** The time until the window ends. */
+  ttlMs: number;
+}
+
 class Handle {
   constructor(
     private readonly cluster: Cluster,
-    private readonly path: string,
-    private readonly row: Data | undefined,
+    private readonly order: Order,
+    private readonly place: Place,
   ) {}
 
-  protected call(method: Request["method"], options: WriteOptions = {}, more: Partial<Request> = {}): Promise<Reply> {
+  protected call(
+    method: Request["method"],
+    options: WriteOptions = {},
+    { query, ...more }: Partial<Request> = {},
+    access: Access = method === "GET" ? "read" : "write",
+  ): Promise<Reply> {
+    const { name, path, row } = this.place;
     // The context of a set or map can outgrow the header limits of Node.js and of proxies.
-    const request = requestOf(method, this.path, options, { row: this.row, context: false });
+    const request = requestOf(method, path, options, { row, context: false, ...query });
     // An increment needs this header too: browsers resend a request to the same node if a reused connection breaks.
     const headers = method === "GET" ? {} : { "Idempotency-Key": uniqueId() };
-    return this.cluster.call({ ...request, headers, ...more });
+    return this.order.run([name], access, { ...request, headers, ...more }, (left) => this.cluster.call(left));
   }
 }
 
@@ -51,7 +73,7 @@ class Typed extends Handle {
   }
 
   protected async increment(body: string, options?: WriteOptions): Promise<number> {
-    return (await this.call("POST", options, { body, once: true })).json<{ value: number }>().value;
+    return (await this.call("POST", options, { body, once: true }, "increment")).json<{ value: number }>().value;
   }
 }
 
@@ -61,6 +83,15 @@ export class Counter extends Typed {
   async add(amount: number | bigint = 1, options?: WriteOptions, ...extra: None): Promise<number> {
     check("add", extra, options, WRITE);
     return this.increment(`{"add":${BigInt(amount)}}`, options);
+  }
+
+  /** Is `add` for a rate limit. It sets the TTL only if there is none, and concurrent hits get different counts. */
+  async hit(windowMs: number, amount: number | bigint = 1, options?: Options, ...extra: None): Promise<Hit> {
+    check("hit", extra, options, READ);
+    if (!(windowMs > 0)) throw new RangeError(`windowMs is ${windowMs}; it must be above 0`);
+    const request = { query: { window: duration(windowMs) }, body: `{"add":${BigInt(amount)}}`, once: true, urgent: true };
+    const json = (await this.call("POST", options, request, "increment")).json<{ value: number; ttl_ms: number }>();
+    return { count: json.value, ttlMs: json.ttl_ms };
   }
 
   /** Returns the number, which is 0 for a missing key. */
@@ -95,12 +126,13 @@ export class DynamoMap extends Typed {
     return this.update([[field, value]], options);
   }
 
-  /** Puts several fields in one step. */
-  async update(fields: Entries, options?: WriteOptions, ...extra: None): Promise<void> {
-    check("update", extra, options, WRITE);
-    const encoded = entriesOf(fields).map((pair) => pair.map(toBase64));
-    if (encoded.length > 0)
-      await this.call("POST", options, { body: JSON.stringify({ put_base64: Object.fromEntries(encoded) }) });
+  /** Puts several fields, and removes those in `remove`, in one step. */
+  async update(fields: Entries, options?: WriteOptions & { remove?: Iterable<Data> }, ...extra: None): Promise<void> {
+    check("update", extra, options, ["remove", ...WRITE]);
+    const puts = entriesOf(fields).map((pair) => pair.map(toBase64));
+    const removals = listOf(options?.remove ?? []).map(toBase64);
+    if (puts.length === 0 && removals.length === 0) return;
+    await this.call("POST", options, { body: JSON.stringify({ put_base64: Object.fromEntries(puts), remove_base64: removals }) });
   }
 
   /** Returns the field's new number. Do not retry after an error with `mayBeStored`. */

@@ -39,6 +39,8 @@ export interface Request extends Limits {
   queue?: "locks" | "none";
   /** The request must not be retried after the outcome unknown. */
   once?: boolean;
+  /** The caller prefers the outcome unknown to a wait beyond the time of one attempt. */
+  urgent?: boolean;
   /** not_found is a reply, not an error. */
   missingOk?: boolean;
   /** What the node may need beyond the time of a simple request. */

@@ -46,9 +46,89 @@ test("a session expires with its cookie", async ({ name }) => {
   assert.equal(await hoursLeft(name), 24);
   await call("touch", "id", { cookie: { expires: new Date(Date.now() + 48 * HOUR) } });
   assert.equal(await hoursLeft(name), 48);
-  assert.deepEqual(await call("all"), [{ cookie: {} }]);
+  assert.deepEqual(await call("length"), 1);
   await call("clear");
   assert.deepEqual(await call("all"), []);
+});
+
+/** Returns the map of the only session with a prefix. @param {string} prefix */
+async function mapOfSession(prefix) {
+  return db.map(String((await db.keys(prefix).next()).value));
+}
+
+for (const logout of ["destroy", "clear"]) {
+  test(`a second copy of the login does not undo ${logout}`, async ({ name }) => {
+    const call = sessions(name);
+    await call("set", "id", { cookie: { expires: new Date(Date.now() + 48 * HOUR) }, user: "ada" });
+    const map = await mapOfSession(name);
+    const login = await map.texts();
+    await (logout === "clear" ? call("clear") : call("destroy", "id"));
+    assert.deepEqual([await map.texts(), await hoursLeft(name)], [{ ended: "" }, 48]);
+    await map.update(login); // as from a node that was cut off
+    assert.equal(await call("get", "id"), null);
+    await call("set", "id", { cookie: {}, user: "bob" });
+    assert.equal((await call("get", "id")).user, "bob");
+  });
+}
+
+test("a session of release 0.6 is valid, also under a destroyed ID", async ({ name }) => {
+  const call = sessions(name);
+  await call("destroy", "id");
+  await (await mapOfSession(name)).update({ created: "", data: '{"user":"ada"}' });
+  assert.deepEqual(await call("get", "id"), { user: "ada" });
+  await call("destroy", "id");
+  assert.equal(await call("get", "id"), null);
+});
+
+test("a save with an old cookie keeps an active session", async ({ name }) => {
+  const call = sessions(name);
+  await call("set", "id", { cookie: {} });
+  const loaded = await call("get", "id");
+  loaded.cookie = { originalMaxAge: 2 * HOUR, expires: new Date(Date.now() - HOUR) }; // as after three hours of touches
+  for (const session of [loaded, { ...loaded }]) {
+    await call("set", "id", session);
+    assert.equal(await hoursLeft(name), 2);
+  }
+});
+
+test("a handle can only destroy", async ({ name }) => {
+  const call = sessions(name);
+  await call("set", "secret", { cookie: {} });
+  const [listed] = await call("all");
+  assert.doesNotMatch(JSON.stringify(listed), /secret/);
+  await assert.rejects(call("set", listed.id, listed), TypeError);
+  assert.equal(await call("get", listed.id), null);
+  await call("destroy", listed.id);
+  assert.equal(await call("get", "secret"), null);
+});
+
+test("hits at all nodes get different counts, with one request each", async ({ name }) => {
+  let requests = 0;
+  /** @param {import("dynamo-kv").RequestReport} report */
+  const onRequest = ({ path, error }) => path !== "/health" && !error && requests++;
+  const stores = addresses
+    .split(",")
+    .map((address) => new RateLimitStore(new Client(address, { ...patient, onRequest }), { prefix: name }));
+  const hits = await Promise.all(Array.from({ length: 30 }, (_, i) => stores[i % stores.length].increment("k")));
+  assert.deepEqual([new Set(hits.map((hit) => hit.totalHits)).size, requests], [30, 30]);
+});
+
+test("a value that is too large removes the old one", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const cache = new Keyv(new KeyvStore(db, { prefix: t.name }), { throwOnErrors: true });
+  for (const mebibytes of [1, 20]) {
+    await cache.set("k", "old");
+    assert.deepEqual([await cache.set("k", "x".repeat(mebibytes << 20)), await cache.get("k")], [false, undefined]);
+  }
+  assert.equal(warn.mock.callCount(), 2);
+});
+
+test("the hash of a long key is another key", async ({ name }) => {
+  const store = new RateLimitStore(db, { prefix: name });
+  store.init({ windowMs: Infinity });
+  await store.increment("k".repeat(3000));
+  const hashed = String((await db.keys(name).next()).value).slice(name.length);
+  assert.equal((await store.increment(hashed)).totalHits, 1);
 });
 
 test("a limit has a fixed window", async ({ name }) => {

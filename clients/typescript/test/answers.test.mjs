@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "dynamo-kv";
+import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 
 const failure = (code, outcome = "not_written", message = "") => ({ error: { code, outcome, message } });
 
@@ -95,4 +96,11 @@ test("bad arguments send nothing", async () => {
   assert.throws(() => db.counter(".."), { name: "InvalidRequestError" });
   assert.throws(() => new Client("db.invalid", { user: "ann", secret: "x" }), /only with TLS/);
   assert.deepEqual(sent, []);
+});
+
+test("a limiter counts at a release without windows", async () => {
+  const refusal = failure("invalid_request", undefined, 'the query parameter "window" is unknown');
+  const { db, sent } = serve([200, ""], [400, refusal], [200, { value: 1 }], [200, {}], [200, ""]);
+  assert.equal((await new RateLimitStore(db).increment("k")).totalHits, 1);
+  assert.match(sent.at(-1).url, /ttl=60000ms/);
 });

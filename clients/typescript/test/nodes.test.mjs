@@ -55,3 +55,10 @@ test("a wait ends without a change", async ({ name }) => {
 });
 
 test("a healthy cluster answers a ping", () => assert.doesNotReject(db.ping({ guarded: true })));
+
+test("guarded increments get different numbers", async ({ name }) => {
+  const key = db.guarded(name);
+  await assert.rejects(key.add(1, { ifExists: true }), { name: "ConditionFailedError" });
+  const [, first, second, read] = await Promise.all([key.put("40"), key.add(), key.add(), key.get()]);
+  assert.deepEqual([[first, second].sort(), read.text], [[41, 42], "42"]);
+});

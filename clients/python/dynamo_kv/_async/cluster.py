@@ -4,15 +4,17 @@ import logging
 import math
 import random
 import time
-from collections.abc import AsyncGenerator, Callable, Iterator
+from collections.abc import AsyncGenerator, Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from .._errors import DynamoError, UnavailableError
 from .._local import Local
+from .._state import Access
 from .._types import Duration, RequestReport
 from .._wire import Json, Request, Response, seconds
 from .http import Connection, Node
+from .order import Turn
 from .queues import Queues
 from .system import owner, sleep, start
 
@@ -102,16 +104,39 @@ class Cluster:
             except Exception:  # it must not hide the outcome of a write
                 logging.getLogger("dynamo_kv").exception("on_request has failed")
 
+    def turn(self, names: Sequence[Hashable], access: Access) -> Turn:
+        return Turn(self.queues.get().order, names, access)
+
+    def timeout_of(self, query: Json) -> float:
+        """Returns the time limit of a call with these options."""
+        own = query.get("timeout")
+        if own is None:
+            return self.timeout
+        if not seconds(own) > 0:
+            raise ValueError(f"timeout is {own}; it must be above 0")
+        return seconds(own)
+
+    async def await_writes(self, names: Sequence[Hashable], query: Json) -> float:
+        """Lets a read wait for the earlier writes of its keys, and returns its deadline."""
+        return await self.turn(names, "read").wait(self.timeout_of(query))
+
+    async def call_in_order(self, name: Hashable, access: Access, request: Request) -> Response:
+        """Runs a request when the earlier writes of its key have ended."""
+        turn = self.turn([name], access)
+        try:
+            deadline = await turn.wait(self.timeout_of(request.query))
+            return await self.call(request, deadline)
+        finally:
+            turn.end()
+
     async def call(self, request: Request, deadline: float = math.inf, attempt: float = math.inf) -> Response:
         """Runs a request when it has its turn. `deadline` and `attempt` can shorten the time limits."""
         began = time.monotonic()
         extra = request.extra_time + len(request.body) / (1 << 20)
         patience = min(attempt, self.attempt) + extra
         timeout = self.timeout + 2 * extra
-        if (own := request.query.get("timeout")) is not None:
-            if not seconds(own) > 0:
-                raise ValueError(f"timeout is {own}; it must be above 0")
-            timeout = seconds(own) + request.query.get("wait", 0)
+        if request.query.get("timeout") is not None:
+            timeout = self.timeout_of(request.query) + request.query.get("wait", 0)
             deadline = min(deadline, began + timeout)
         if began > self._return_at and self.nodes[0] is not self._preferred[0]:
             self._return_at = began + RETURN_EVERY
@@ -167,7 +192,8 @@ class Cluster:
         patience = min(patience, left())
         if not request.repeatable and time.monotonic() - node.answered > PROBE_AFTER:
             await self._probe(node, patience)
-        limit = patience if request.repeatable else left()  # without a retry, giving up early gains nothing
+        # Without a retry, giving up early gains nothing, unless the caller is in a hurry.
+        limit = patience if request.repeatable or request.urgent else left()
         query: Json = {"timeout": min(limit * NODE_SHARE, MAX_NODE_TIMEOUT)}
         if time.monotonic() - node.refused_context < OLD_RELEASE:
             query["context"] = None

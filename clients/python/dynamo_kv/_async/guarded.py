@@ -1,10 +1,12 @@
 """Compare-and-set."""
 
+import json
 import time
 from collections.abc import Callable
 from datetime import datetime
 
 from .._errors import ConditionFailedError
+from .._state import Access
 from .._types import Data, Duration, GuardedValue
 from .._wire import Request, Response, path_of, to_bytes
 from .cluster import Cluster, backoff, deadline_after
@@ -34,10 +36,11 @@ class Guarded:
         self._cluster = cluster
         self._key = key
         self._db = db
+        self._name = (db, to_bytes(key))  # for the order of calls
 
     async def get(self, *, timeout: Duration | None = None) -> GuardedValue:
         return guarded_value(
-            await self._cluster.call(guarded_request("GET", self._key, self._db, timeout=timeout))
+            await self._call("read", guarded_request("GET", self._key, self._db, timeout=timeout))
         )
 
     async def wait_for(
@@ -49,6 +52,7 @@ class Guarded:
     ) -> GuardedValue | None:
         """Returns the key's state as soon as it meets a condition, or None when `wait` is over."""
         request = guarded_request("GET", self._key, self._db, timeout=timeout)
+        await self._cluster.await_writes([self._name], request.query)
         return await self._cluster.poll(request, guarded_value, condition, deadline_after(wait))
 
     async def put(
@@ -65,13 +69,37 @@ class Guarded:
             "PUT", self._key, self._db, if_version, ttl=ttl, expires=expires, timeout=timeout
         )
         request.body = to_bytes(value)
-        request.repeatable = False
-        return (await self._cluster.call(request)).version
+        return (await self._call("write", request)).version
 
-    async def delete(self, *, if_version: int | None = None, timeout: Duration | None = None) -> None:
+    async def delete(
+        self, *, if_version: int | None = None, if_exists: bool = False, timeout: Duration | None = None
+    ) -> None:
         request = guarded_request("DELETE", self._key, self._db, if_version, timeout=timeout)
-        request.repeatable = False
-        await self._cluster.call(request)
+        if if_exists:
+            request.headers.setdefault("If-Match", "*")  # a version is the stricter condition
+        await self._call("write", request)
+
+    async def add(
+        self,
+        amount: int = 1,
+        *,
+        if_exists: bool = False,
+        ttl: Duration | None = None,
+        expires: datetime | None = None,
+        timeout: Duration | None = None,
+    ) -> int:
+        """Adds to an integer, which begins at 0, and returns the sum. By default the key keeps its TTL."""
+        request = guarded_request("POST", self._key, self._db, ttl=ttl, expires=expires, timeout=timeout)
+        request.body = json.dumps({"add": amount}).encode()
+        if if_exists:
+            request.headers["If-Match"] = "*"
+        return int((await self._call("increment", request)).json()["value"])
+
+    async def touch(self, ttl: Duration | None, *, timeout: Duration | None = None) -> None:
+        """Sets the TTL, or removes it with None. Raises NotFoundError for a missing key."""
+        method = "DELETE" if ttl is None else "PUT"
+        query = {"db": self._db, "ttl": ttl, "timeout": timeout}
+        await self._call("write", Request(method, path_of("ttl", self._key), query))
 
     async def update(
         self,
@@ -93,3 +121,7 @@ class Guarded:
                     raise
             await sleep(backoff(conflicts) / 4)
             conflicts += 1
+
+    async def _call(self, access: Access, request: Request) -> Response:
+        request.repeatable = access == "read"
+        return await self._cluster.call_in_order(self._name, access, request)

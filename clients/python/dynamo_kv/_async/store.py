@@ -1,5 +1,6 @@
 """The operations on values and rows."""
 
+import math
 import secrets
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypeVar, Unpack
@@ -34,11 +35,13 @@ class Store:
 
     async def get(self, key: Data, *, seen: str | None = None, **options: Unpack[Options]) -> Result:
         """Reads a key. With a context in `seen`, the result is at least that recent."""
-        seen = seen or self._seen.get(self._name(key))
+        name = self._name(key)
         request = self._request("GET", key, options)
+        deadline = await self._cluster.await_writes([name], request.query)
+        seen = seen or self._seen.get(name)  # after the wait, so that it covers those writes
         request.headers["Dynamo-Seen"] = seen
-        result = result_of(await self._cluster.call(request))
-        self._seen.read(self._name(key), seen, result.context)
+        result = result_of(await self._cluster.call(request, deadline))
+        self._seen.read(name, seen, result.context)
         return result
 
     async def wait_for(
@@ -50,8 +53,9 @@ class Store:
         **options: Unpack[Options],
     ) -> Result | None:
         """Returns the key's state as soon as it meets a condition, or None when `wait` is over."""
-        seen = self._seen.get(self._name(key))
         request = self._request("GET", key, options)
+        await self._cluster.await_writes([self._name(key)], request.query)
+        seen = self._seen.get(self._name(key))
         request.headers["Dynamo-Seen"] = seen
         result = await self._cluster.poll(request, result_of, condition, deadline_after(wait))
         if result is not None:
@@ -97,9 +101,11 @@ class Store:
 
     async def get_many(self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""
-        items = {key: {"op": "get", "seen": self._seen.get(self._name(key))} for key in _several(keys)}
+        names = {key: self._name(key) for key in _several(keys)}
+        deadline = await self._cluster.await_writes(list(names.values()), {**options})
+        items = {key: {"op": "get", "seen": self._seen.get(name)} for key, name in names.items()}
         results = {}
-        for key, found in (await self._batch(items, {**options})).items():
+        for key, found in (await self._batch(items, {**options}, deadline)).items():
             if not isinstance(found, DynamoError):
                 results[key] = Result(siblings_of(found.get("values", [])), found.get("context", ""))
                 self._seen.read(self._name(key), items[key]["seen"], found.get("context"))
@@ -156,15 +162,16 @@ class Store:
         self, key: Data, request: Request, context: str | None, write_id: str | None
     ) -> str | None:
         request.headers = {"Dynamo-Context": context, "Idempotency-Key": write_id or secrets.token_hex(16)}
-        response = await self._cluster.call(request)
-        self._seen.wrote(self._name(key), response.context)
+        name = self._name(key)
+        response = await self._cluster.call_in_order(name, "write", request)
+        self._seen.wrote(name, response.context)
         return response.context
 
     async def _write_many(self, items: Mapping[Data, Json], query: Json) -> None:
         for item in items.values():
             item["idempotency_key"] = secrets.token_hex(16)
         errors = {}
-        for key, result in (await self._batch(items, query)).items():
+        for key, result in (await self._write_batch(items, query)).items():
             if isinstance(result, DynamoError):
                 errors[key] = result
             else:
@@ -178,7 +185,20 @@ class Store:
             error.errors = errors
             raise error
 
-    async def _batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+    async def _write_batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+        turn = self._cluster.turn([self._name(key) for key in items], "write")
+        try:
+            deadline = await turn.wait(self._cluster.timeout_of(query))
+        except DynamoError as error:
+            return dict.fromkeys(items, error)
+        else:
+            return await self._batch(items, query, deadline)
+        finally:
+            turn.end()
+
+    async def _batch(
+        self, items: Mapping[Key, Json], query: Json, deadline: float
+    ) -> dict[Key, Json | DynamoError]:
         path = "/v1/batch" if self._collection is None else path_of("rows", self._collection)
         field = "key_base64" if self._collection is None else "row_base64"
         results: list[Json | DynamoError] = []
@@ -187,12 +207,13 @@ class Store:
             batch = Batch(path, query, part)
             try:
                 if not failure:
-                    await self._cluster.call(batch.request)
+                    await self._cluster.call(batch.request, deadline)
             except DynamoError as error:
                 failure = error
             if failure:
                 batch.fail(failure)
             results += batch.results
+            deadline = math.inf  # each further part has its own time limit
         return dict(zip(items, results, strict=True))
 
 

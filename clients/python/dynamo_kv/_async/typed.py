@@ -2,12 +2,13 @@
 
 import json
 import secrets
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Unpack
 
-from .._types import Data, Duration, Options, WriteOptions
-from .._wire import Json, Request, fields_of, members_of, path_of, query_of, to_base64
+from .._state import Access, Name
+from .._types import Data, Duration, Hit, Options, WriteOptions
+from .._wire import Json, Request, Response, fields_of, members_of, path_of, query_of, to_base64, to_bytes
 from .cluster import Cluster
 
 
@@ -18,6 +19,7 @@ class _Handle:
         self._cluster = cluster
         self._path = path_of(self._route, key)
         self._row = row
+        self._name: Name = (None, to_bytes(key)) if row is None else (to_bytes(key), to_bytes(row))
 
     def _request(self, method: str, options: Mapping[str, object]) -> Request:
         # The context of a set or map can outgrow the header limits of proxies.
@@ -26,22 +28,25 @@ class _Handle:
             request.headers["Idempotency-Key"] = secrets.token_hex(16)
         return request
 
+    async def _call(self, access: Access, request: Request) -> Response:
+        return await self._cluster.call_in_order(self._name, access, request)
+
 
 class _Typed(_Handle):
     async def _read(self, options: Options) -> Json:
         request = self._request("GET", options)
         request.missing_ok = True
-        return (await self._cluster.call(request)).json()
+        return (await self._call("read", request)).json()
 
-    async def _change(self, change: Json, options: WriteOptions, *, repeatable: bool = True) -> Json:
+    async def _change(self, change: Json, options: WriteOptions, access: Access = "write") -> Json:
         request = self._request("POST", options)
         request.body = json.dumps(change).encode()
-        request.repeatable = repeatable
-        return (await self._cluster.call(request)).json()
+        request.repeatable = access != "increment"
+        return (await self._call(access, request)).json()
 
     async def delete(self, **options: Unpack[Options]) -> None:
         """Deletes the whole key."""
-        await self._cluster.call(self._request("DELETE", options))
+        await self._call("write", self._request("DELETE", options))
 
 
 class Counter(_Typed):
@@ -51,7 +56,16 @@ class Counter(_Typed):
 
     async def add(self, amount: int = 1, **options: Unpack[WriteOptions]) -> int:
         """Returns the new number. Do not retry after an error with `may_be_stored`."""
-        return int((await self._change({"add": amount}, options, repeatable=False))["value"])
+        return int((await self._change({"add": amount}, options, "increment"))["value"])
+
+    async def hit(self, window: Duration, amount: int = 1, **options: Unpack[Options]) -> Hit:
+        """Is `add` for a rate limit. It sets only a missing TTL, and concurrent hits get different counts."""
+        request = self._request("POST", {**options, "window": window or 0})  # None must not become an add
+        request.body = json.dumps({"add": amount}).encode()
+        request.repeatable = False
+        request.urgent = True
+        body = (await self._call("increment", request)).json()
+        return Hit(body["value"], body["ttl_ms"] / 1000)
 
     async def get(self, **options: Unpack[Options]) -> int:
         """Returns the number, which is 0 for a missing key."""
@@ -84,17 +98,21 @@ class Map(_Typed):
     async def put(self, field: Data, value: Data, **options: Unpack[WriteOptions]) -> None:
         await self._change({"put_base64": {to_base64(field): to_base64(value)}}, options)
 
-    async def update(self, fields: Mapping[str, Data], **options: Unpack[WriteOptions]) -> None:
-        """Puts several fields in one step."""
-        if fields:
-            await self._change(
-                {"put_base64": {to_base64(k): to_base64(v) for k, v in fields.items()}}, options
-            )
+    async def update(
+        self, fields: Mapping[str, Data], *, remove: Iterable[Data] = (), **options: Unpack[WriteOptions]
+    ) -> None:
+        """Puts several fields, and removes those in `remove`, in one step."""
+        if isinstance(remove, str):  # each character would be a field
+            raise TypeError("remove is a single string; pass a list of fields")
+        puts = {to_base64(name): to_base64(value) for name, value in fields.items()}
+        removals = [to_base64(name) for name in remove]
+        if puts or removals:
+            await self._change({"put_base64": puts, "remove_base64": removals}, options)
 
     async def add(self, field: Data, amount: int = 1, **options: Unpack[WriteOptions]) -> int:
         """Returns the field's new number. Do not retry after an error with `may_be_stored`."""
         change = {"add_base64": {to_base64(field): amount}}
-        return int((await self._change(change, options, repeatable=False))["value"])
+        return int((await self._change(change, options, "increment"))["value"])
 
     async def remove(self, *fields: Data, **options: Unpack[WriteOptions]) -> None:
         if fields:
@@ -112,12 +130,12 @@ class Expiry(_Handle):
 
     async def get(self, **options: Unpack[Options]) -> float | None:
         """Returns the seconds until the key expires, or None if it never does."""
-        body = (await self._cluster.call(self._request("GET", options))).json()
+        body = (await self._call("read", self._request("GET", options))).json()
         return body["ttl_ms"] / 1000 if "ttl_ms" in body else None
 
     async def set(self, when: Duration | datetime, **options: Unpack[Options]) -> None:
         name = "expires" if isinstance(when, datetime) else "ttl"
-        await self._cluster.call(self._request("PUT", query_of(options, {name: when})))
+        await self._call("write", self._request("PUT", query_of(options, {name: when})))
 
     async def remove(self, **options: Unpack[Options]) -> None:
-        await self._cluster.call(self._request("DELETE", options))
+        await self._call("write", self._request("DELETE", options))

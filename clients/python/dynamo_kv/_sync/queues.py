@@ -6,6 +6,7 @@ import time
 from collections import OrderedDict
 from weakref import WeakValueDictionary
 
+from .order import Order
 from .system import Event, sleep, wait
 
 # A waiter of this client learns first that a lock is free. Regular pauses let other clients win it too.
@@ -80,6 +81,7 @@ class Queues:
     def __init__(self, max_in_flight: int) -> None:
         # Held locks have their own queue, so that a flood of requests does not delay their renewals.
         self.in_flight = {"requests": Queue(max_in_flight), "locks": Queue(max_in_flight)}
+        self.order = Order()
         self._mutex = threading.Lock()  # guards _locks
         self._locks: WeakValueDictionary[tuple[int, bytes], LockQueue] = WeakValueDictionary()
 

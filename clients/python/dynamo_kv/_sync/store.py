@@ -1,6 +1,7 @@
 # Code generated from _async/store.py by `make clients-fmt`. DO NOT EDIT.
 """The operations on values and rows."""
 
+import math
 import secrets
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypeVar, Unpack
@@ -35,11 +36,13 @@ class Store:
 
     def get(self, key: Data, *, seen: str | None = None, **options: Unpack[Options]) -> Result:
         """Reads a key. With a context in `seen`, the result is at least that recent."""
-        seen = seen or self._seen.get(self._name(key))
+        name = self._name(key)
         request = self._request("GET", key, options)
+        deadline = self._cluster.await_writes([name], request.query)
+        seen = seen or self._seen.get(name)  # after the wait, so that it covers those writes
         request.headers["Dynamo-Seen"] = seen
-        result = result_of(self._cluster.call(request))
-        self._seen.read(self._name(key), seen, result.context)
+        result = result_of(self._cluster.call(request, deadline))
+        self._seen.read(name, seen, result.context)
         return result
 
     def wait_for(
@@ -51,8 +54,9 @@ class Store:
         **options: Unpack[Options],
     ) -> Result | None:
         """Returns the key's state as soon as it meets a condition, or None when `wait` is over."""
-        seen = self._seen.get(self._name(key))
         request = self._request("GET", key, options)
+        self._cluster.await_writes([self._name(key)], request.query)
+        seen = self._seen.get(self._name(key))
         request.headers["Dynamo-Seen"] = seen
         result = self._cluster.poll(request, result_of, condition, deadline_after(wait))
         if result is not None:
@@ -98,9 +102,11 @@ class Store:
 
     def get_many(self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""
-        items = {key: {"op": "get", "seen": self._seen.get(self._name(key))} for key in _several(keys)}
+        names = {key: self._name(key) for key in _several(keys)}
+        deadline = self._cluster.await_writes(list(names.values()), {**options})
+        items = {key: {"op": "get", "seen": self._seen.get(name)} for key, name in names.items()}
         results = {}
-        for key, found in (self._batch(items, {**options})).items():
+        for key, found in (self._batch(items, {**options}, deadline)).items():
             if not isinstance(found, DynamoError):
                 results[key] = Result(siblings_of(found.get("values", [])), found.get("context", ""))
                 self._seen.read(self._name(key), items[key]["seen"], found.get("context"))
@@ -151,15 +157,16 @@ class Store:
 
     def _write(self, key: Data, request: Request, context: str | None, write_id: str | None) -> str | None:
         request.headers = {"Dynamo-Context": context, "Idempotency-Key": write_id or secrets.token_hex(16)}
-        response = self._cluster.call(request)
-        self._seen.wrote(self._name(key), response.context)
+        name = self._name(key)
+        response = self._cluster.call_in_order(name, "write", request)
+        self._seen.wrote(name, response.context)
         return response.context
 
     def _write_many(self, items: Mapping[Data, Json], query: Json) -> None:
         for item in items.values():
             item["idempotency_key"] = secrets.token_hex(16)
         errors = {}
-        for key, result in (self._batch(items, query)).items():
+        for key, result in (self._write_batch(items, query)).items():
             if isinstance(result, DynamoError):
                 errors[key] = result
             else:
@@ -173,7 +180,20 @@ class Store:
             error.errors = errors
             raise error
 
-    def _batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+    def _write_batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+        turn = self._cluster.turn([self._name(key) for key in items], "write")
+        try:
+            deadline = turn.wait(self._cluster.timeout_of(query))
+        except DynamoError as error:
+            return dict.fromkeys(items, error)
+        else:
+            return self._batch(items, query, deadline)
+        finally:
+            turn.end()
+
+    def _batch(
+        self, items: Mapping[Key, Json], query: Json, deadline: float
+    ) -> dict[Key, Json | DynamoError]:
         path = "/v1/batch" if self._collection is None else path_of("rows", self._collection)
         field = "key_base64" if self._collection is None else "row_base64"
         results: list[Json | DynamoError] = []
@@ -182,12 +202,13 @@ class Store:
             batch = Batch(path, query, part)
             try:
                 if not failure:
-                    self._cluster.call(batch.request)
+                    self._cluster.call(batch.request, deadline)
             except DynamoError as error:
                 failure = error
             if failure:
                 batch.fail(failure)
             results += batch.results
+            deadline = math.inf  # each further part has its own time limit
         return dict(zip(items, results, strict=True))
 
 

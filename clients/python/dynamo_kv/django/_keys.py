@@ -1,22 +1,24 @@
 """The two kinds of keys in which the cache can keep its entries. A `ttl` of None means for ever."""
 
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from .. import (
+    BatchError,
     Client,
     ConditionFailedError,
+    DynamoError,
     Guarded,
-    GuardedValue,
     InvalidRequestError,
     NotFoundError,
     WrongTypeError,
 )
 from .._sync.cluster import backoff
 
-MAX_CONFLICTS = 100  # of one change; their pauses add up to about 20 s
+MAX_CONFLICTS = 100  # of one increment; their pauses add up to about 20 s
 NOT_AN_INTEGER = "the cached value is not an integer"
+REFUSALS = ("too_large", "storage_full")  # the codes with which working nodes refuse a value
 
 
 class GuardedKeys:
@@ -28,9 +30,17 @@ class GuardedKeys:
     def get(self, keys: Iterable[str]) -> dict[str, bytes | None]:
         return {key: self._client.guarded(key).get().value for key in keys}
 
-    def put(self, values: Mapping[str, bytes], ttl: float | None) -> None:
+    def put(self, values: Mapping[str, bytes], ttl: float | None) -> dict[str, DynamoError]:
+        """Returns the keys whose values the nodes have refused."""
+        refused = {}
         for key, value in values.items():
-            self._client.guarded(key).put(value, ttl=ttl)
+            try:
+                self._client.guarded(key).put(value, ttl=ttl)
+            except DynamoError as error:
+                if error.code not in REFUSALS:
+                    raise
+                refused[key] = error
+        return refused
 
     def add(self, key: str, value: bytes, ttl: float | None) -> bool:
         with suppress(ConditionFailedError):
@@ -39,43 +49,53 @@ class GuardedKeys:
         return False
 
     def touch(self, key: str, ttl: float | None) -> bool:
-        def write(entry: Guarded, old: GuardedValue) -> None:
-            entry.put(old.value or b"", if_version=old.version, ttl=ttl)
-
-        return self._change(key, write) is not None
+        with suppress(NotFoundError):
+            self._client.guarded(key).touch(ttl)
+            return True
+        return False
 
     def increment(self, key: str, delta: int) -> int | None:
-        def write(entry: Guarded, old: GuardedValue) -> None:
-            try:
-                number = int(old.value or b"")
-            except ValueError:
-                raise TypeError(NOT_AN_INTEGER) from None
-            try:
-                entry.put(str(number + delta), if_version=old.version, expires=old.expires)
-            except InvalidRequestError:  # the expiry has passed since the read
-                entry.put(str(number + delta), if_version=old.version, ttl=0.001)
-
-        replaced = self._change(key, write)
-        return None if replaced is None else int(replaced) + delta
+        entry = self._client.guarded(key)
+        try:
+            return entry.add(delta, if_exists=True)
+        except ConditionFailedError:
+            return None
+        except DynamoError as error:
+            is_old_release = error.code == "method_not_allowed"
+            may_exceed_64_bits = error.code in ("not_a_number", "invalid_request")
+            if not (is_old_release or may_exceed_64_bits):
+                raise
+        return _increment_by_puts(entry, delta)
 
     def delete(self, key: str) -> bool:
-        return self._change(key, lambda entry, old: entry.delete(if_version=old.version)) is not None
+        with suppress(ConditionFailedError):
+            self._client.guarded(key).delete(if_exists=True)
+            return True
+        return False
 
     def clear(self, prefix: str) -> None:
         for key in self._client.guarded_keys(prefix):
             self._client.guarded(key).delete()
 
-    def _change(self, key: str, write: Callable[[Guarded, GuardedValue], None]) -> bytes | None:
-        """Repeats a conditional write until it wins. Returns the old value, or None for a missing key."""
-        entry = self._client.guarded(key)
-        for conflicts in range(MAX_CONFLICTS):
-            old = entry.get()
-            with suppress(ConditionFailedError):
-                if old.version:
-                    write(entry, old)
-                return old.value
-            time.sleep(backoff(conflicts) / 4)
-        raise ConditionFailedError(f"other clients keep changing the key {key!r}", "condition_failed")
+
+def _increment_by_puts(entry: Guarded, delta: int) -> int | None:
+    """Repeats a conditional put until it wins. Returns the sum, or None for a missing key."""
+    for conflicts in range(MAX_CONFLICTS):
+        old = entry.get()
+        if old.value is None:
+            return None
+        try:
+            number = int(old.value) + delta
+        except ValueError:
+            raise TypeError(NOT_AN_INTEGER) from None
+        with suppress(ConditionFailedError):
+            try:
+                entry.put(str(number), if_version=old.version, expires=old.expires)
+            except InvalidRequestError:  # the expiry has passed since the read
+                entry.put(str(number), if_version=old.version, ttl=0.001)
+            return number
+        time.sleep(backoff(conflicts) / 4)
+    raise ConditionFailedError("other clients keep changing the key", "condition_failed")
 
 
 class OrdinaryKeys:
@@ -87,13 +107,22 @@ class OrdinaryKeys:
     def get(self, keys: Iterable[str]) -> dict[str, bytes | None]:
         return {key: result.value for key, result in self._client.get_many(keys).items()}
 
-    def put(self, values: Mapping[str, bytes], ttl: float | None) -> None:
-        self._client.put_many(values, overwrite=True, ttl=ttl)
+    def put(self, values: Mapping[str, bytes], ttl: float | None) -> dict[str, DynamoError]:
+        """Returns the keys whose values the nodes have refused."""
+        # A value that no batch can carry fails all keys behind it, so the largest ones go last.
+        by_size = dict(sorted(values.items(), key=lambda item: len(item[1])))
+        try:
+            self._client.put_many(by_size, overwrite=True, ttl=ttl)
+        except BatchError as batch:
+            if any(error.code not in REFUSALS for error in batch.errors.values()):
+                raise
+            return {key: batch.errors[key] for key in values if key in batch.errors}
+        return {}
 
     def add(self, key: str, value: bytes, ttl: float | None) -> bool:
         missing = not self._client.get(key)
         if missing:
-            self.put({key: value}, ttl)
+            self._client.put(key, value, overwrite=True, ttl=ttl)
         return missing
 
     def touch(self, key: str, ttl: float | None) -> bool:

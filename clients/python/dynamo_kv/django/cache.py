@@ -1,5 +1,6 @@
 """A cache backend for Django."""
 
+import logging
 import pickle
 from collections.abc import Iterable
 from typing import Any
@@ -7,8 +8,10 @@ from typing import Any
 from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 
+from .. import DynamoError
+from .._adapters import MAX_TTL, stored_key
 from ._clients import client_for
-from ._keys import GuardedKeys, OrdinaryKeys
+from ._keys import REFUSALS, GuardedKeys, OrdinaryKeys
 
 
 def _encode(value: object) -> bytes:
@@ -22,6 +25,10 @@ def _decode(data: bytes) -> Any:
 
 def _is_over(ttl: float | None) -> bool:
     return ttl is not None and ttl <= 0
+
+
+def _warn(name: str, refusal: DynamoError) -> None:
+    logging.getLogger("dynamo_kv").warning("the value of %r is not cached: %s", name, refusal)
 
 
 class DynamoCache(BaseCache):
@@ -53,16 +60,27 @@ class DynamoCache(BaseCache):
     ) -> list[Any]:
         if _is_over(ttl := self._ttl(timeout)):
             self.delete_many(data, version)
-        else:
-            self._keys.put({self._name(key, version): _encode(value) for key, value in data.items()}, ttl)
-        return []
+            return []
+        keys = {self._name(key, version): key for key in data}
+        refused = self._keys.put({name: _encode(data[key]) for name, key in keys.items()}, ttl)
+        for name, error in refused.items():
+            _warn(name, error)
+            self._keys.delete(name)  # its old value is out of date
+        return [keys[name] for name in refused]
 
     def add(
         self, key: Any, value: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None
     ) -> bool:
         if _is_over(ttl := self._ttl(timeout)):
             return not self.has_key(key, version)
-        return self._keys.add(self._name(key, version), _encode(value), ttl)
+        name = self._name(key, version)
+        try:
+            return self._keys.add(name, _encode(value), ttl)
+        except DynamoError as error:
+            if error.code not in REFUSALS:
+                raise
+            _warn(name, error)
+            return False
 
     def touch(self, key: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
         if _is_over(ttl := self._ttl(timeout)):
@@ -72,7 +90,7 @@ class DynamoCache(BaseCache):
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
         if not isinstance(delta, int):
             raise TypeError(f"delta is {delta!r}; it must be an integer")
-        number = self._keys.increment(self._name(key, version), delta)
+        number = self._keys.increment(self._name(key, version), int(delta))  # True is no number in JSON
         if number is None:
             raise ValueError(f"the key {key!r} is not in the cache")
         return number
@@ -81,6 +99,19 @@ class DynamoCache(BaseCache):
         """Replaces Django's method, which reads and then writes, and so loses concurrent increments."""
         return await sync_to_async(self.incr)(key, delta, version)
 
+    # Django's own methods await one key after the other, so later calls would overtake them.
+
+    async def aget_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
+        return await sync_to_async(self.get_many)(keys, version)
+
+    async def aset_many(
+        self, data: dict[Any, Any], timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None
+    ) -> list[Any]:
+        return await sync_to_async(self.set_many)(data, timeout, version)
+
+    async def adelete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
+        await sync_to_async(self.delete_many)(keys, version)
+
     def delete(self, key: Any, version: int | None = None) -> bool:
         return self._keys.delete(self._name(key, version))
 
@@ -88,7 +119,8 @@ class DynamoCache(BaseCache):
         self._keys.clear(self._prefix)
 
     def _name(self, key: Any, version: int | None) -> str:
-        return self._prefix + self.make_and_validate_key(key, version)
+        return stored_key(self._prefix, self.make_and_validate_key(key, version))
 
     def _ttl(self, timeout: float | None) -> float | None:
-        return self.default_timeout if timeout is DEFAULT_TIMEOUT else timeout
+        ttl = self.default_timeout if timeout is DEFAULT_TIMEOUT else timeout
+        return None if ttl is None else min(ttl, MAX_TTL)

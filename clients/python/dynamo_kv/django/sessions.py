@@ -1,9 +1,13 @@
 """A session engine for Django.
 
-A session is a map. Only its creation writes the field "created", and without that field it does not exist.
-So no save undoes a logout, even if the two happen on different sides of a network partition.
+A session is a map. Two fields beside "data" keep a logout from being undone, also across a network partition:
+
+- Only its creation writes "created", and a logout removes it. So no later save revives the session.
+- A logout writes "ended". A creation that was retried can leave a second "created" on a node that the logout
+  does not reach.
 """
 
+from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
@@ -12,24 +16,37 @@ from django.contrib.sessions.backends.base import VALID_KEY_CHARS, CreateError, 
 from django.core.exceptions import ImproperlyConfigured
 from django.utils.crypto import get_random_string
 
-from .. import Map
+from .. import Client, NotFoundError
+from .._adapters import MAX_TTL
 from .._wire import to_bytes
 from ._clients import client_for
 
 
-def _map_of(session_key: str) -> Map:
+def _locate(session_key: str) -> tuple[Client, str]:
+    """Returns the client and the key of a session's map."""
     config = getattr(settings, "SESSION_DYNAMO", {})
     if config.keys() - {"OPTIONS"} != {"LOCATION"}:
         raise ImproperlyConfigured("the setting SESSION_DYNAMO must have LOCATION, and may have OPTIONS")
     options = dict(config.get("OPTIONS", {}))
     prefix = options.pop("prefix", "django/session/")
     name = sha256(to_bytes(session_key)).hexdigest()  # keys appear in logs, and the cookie is a secret
-    return client_for(config["LOCATION"], options).map(prefix + name)
+    return client_for(config["LOCATION"], options), prefix + name
+
+
+def _data_in(fields: dict[str, bytes]) -> bytes | None:
+    """Returns the data of a session, or None if it does not exist."""
+    if "created" not in fields:
+        return None
+    # The adapter of release 0.6 writes an empty "created". It leaves "ended" in place when it reuses an ID.
+    has_ended = "ended" in fields and fields["created"] != b""
+    return None if has_ended else fields.get("data")
 
 
 def _read(session_key: str | None) -> bytes | None:
-    fields = _map_of(session_key).get() if session_key else {}
-    return fields.get("data") if "created" in fields else None
+    if not session_key:
+        return None
+    client, key = _locate(session_key)
+    return _data_in(client.map(key).get())
 
 
 class SessionStore(SessionBase):
@@ -53,20 +70,31 @@ class SessionStore(SessionBase):
         if self.session_key is None:  # it is new, or loading has not found it
             self.create()
             return
-        if self.exists(self.session_key) == must_create:
+        client, key = _locate(self.session_key)
+        found = client.map(key).get()
+        exists = _data_in(found) is not None
+        if exists == must_create:
             raise CreateError if must_create else UpdateError
-        fields = {"data": self.encode(session)}
-        if must_create:
-            fields["created"] = ""
-        if (ttl := self.get_expiry_age()) > 0:
-            _map_of(self.session_key).update(fields, ttl=ttl)
-        else:
+        ttl = min(self.get_expiry_age(), MAX_TTL)
+        if ttl <= 0:
             self.delete()
+        elif must_create:
+            # Without this test, a copy of the request that arrives late would undo a later logout.
+            remove = ["ended"] if "ended" in found else []
+            client.map(key).update({"data": self.encode(session), "created": "1"}, remove=remove, ttl=ttl)
+        else:
+            client.map(key).put("data", self.encode(session), ttl=ttl)
 
     def delete(self, session_key: str | None = None) -> None:
-        key = self.session_key if session_key is None else session_key
-        if key:
-            _map_of(key).delete()
+        ending = self.session_key if session_key is None else session_key
+        if not ending:
+            return
+        client, key = _locate(ending)
+        # The mark must outlast the session. Nodes that extend the session meanwhile extend the whole map.
+        ttl: float = max(1, self.get_session_cookie_age())
+        with suppress(NotFoundError):
+            ttl = max(ttl, client.expiry(key).get() or 0)
+        client.map(key).update({"ended": ""}, remove=["created", "data"], ttl=min(ttl, MAX_TTL))
 
     @classmethod
     def clear_expired(cls) -> None:

@@ -2,7 +2,8 @@ import { createHash } from "node:crypto";
 import session, { type SessionData } from "express-session";
 import { check, type None } from "../arguments.js";
 import type { Database } from "../client.js";
-import { checkAdapter, ignoreMissing, keysWith } from "./shared.js";
+import type { Limits } from "../wire.js";
+import { ignoreMissing, Keys, limitTtl } from "./shared.js";
 
 export interface SessionStoreOptions {
   /** Of all keys; "express/session/" by default. */
@@ -13,26 +14,33 @@ export interface SessionStoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
+/** A session as `all` returns it. Its `id` is a handle, which only `destroy` accepts. */
+export type ListedSession = SessionData & { id: string };
+
+/** The beginning of a handle. The hash of the session's ID follows. */
+const HANDLE = "dynamo-handle:";
+
 /**
  * A store for express-session.
  *
- * A session is a map. Only its first save writes the field "created", and without that field it does not exist. So no later
- * save undoes a logout, even if the two happen on different sides of a network partition.
+ * A session is a map. Two fields beside "data" keep a logout from being undone, also across a network partition:
+ *
+ * - Only the first save writes "created", and a logout removes it. So no later save revives the session.
+ * - A logout writes "ended". A first save that was retried can leave a second "created" on a node that the logout does not reach.
  */
 export class SessionStore extends session.Store {
-  readonly #db: Database;
+  readonly #keys: Keys;
   readonly #prefix: string;
   readonly #ttlMs: number;
-  /** The session objects that were loaded or saved, with their keys. */
+  /** The session objects that were loaded or saved, with the hashes of their IDs. */
   readonly #stored = new WeakMap<SessionData, string | undefined>();
 
   constructor(db: Database, options: SessionStoreOptions = {}, ...extra: None) {
     super();
     check("SessionStore", extra, options, ["prefix", "ttlMs"]);
-    this.#db = db;
     this.#prefix = options.prefix ?? "express/session/";
     this.#ttlMs = options.ttlMs ?? 86_400_000;
-    checkAdapter(db, this.#prefix);
+    this.#keys = new Keys(db, this.#prefix);
   }
 
   /** express-session calls this to copy what `get` has returned. */
@@ -43,22 +51,25 @@ export class SessionStore extends session.Store {
   }
 
   override get(id: string, callback: Callback<SessionData | null>): void {
-    this.#finish(this.#load(this.#key(id)), callback);
+    this.#finish(this.#load(hashOf(id)), callback);
   }
 
   override set(id: string, data: SessionData, callback?: Callback): void {
-    this.#finish(this.#save(this.#key(id), data), callback);
+    this.#finish(this.#save(id, data), callback);
   }
 
   override touch(id: string, data: SessionData, callback?: Callback): void {
-    this.#finish(this.#db.expiry(this.#key(id)).set(this.#ttlOf(data)).catch(ignoreMissing), callback);
+    const ttlMs = this.#renewedTtl(data);
+    const renew = (key: string, limits: Limits) => this.#keys.db.expiry(key).set(ttlMs, limits).catch(ignoreMissing);
+    this.#finish(this.#keys.inTurn(this.#prefix, hashOf(id), "write", renew), callback);
   }
 
+  /** Takes the ID of a session, or a handle from `all`. */
   override destroy(id: string, callback?: Callback): void {
-    this.#finish(this.#db.map(this.#key(id)).delete(), callback);
+    this.#finish(this.#end(id), callback);
   }
 
-  override all(callback: Callback<SessionData[]>): void {
+  override all(callback: Callback<ListedSession[]>): void {
     this.#finish(this.#loadAll(), callback);
   }
 
@@ -67,41 +78,81 @@ export class SessionStore extends session.Store {
   }
 
   override clear(callback?: Callback): void {
-    const clearing = keysWith(this.#db, this.#prefix).then((keys) => this.#db.deleteMany(keys));
-    this.#finish(clearing, callback);
+    this.#finish(this.#endAll(), callback);
   }
 
-  /** Hashes the ID, which is a secret, because keys appear in logs. */
-  #key(id: string): string {
-    return this.#prefix + createHash("sha256").update(id).digest("hex");
+  #firstTtl({ cookie }: SessionData): number {
+    return limitTtl(cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs);
   }
 
-  #ttlOf({ cookie }: SessionData): number {
-    return cookie?.expires ? Math.max(1, new Date(cookie.expires).getTime() - Date.now()) : this.#ttlMs;
+  /** A touch does not store the cookie, so the `expires` of an active session can be past. Its age then begins anew. */
+  #renewedTtl(data: SessionData): number {
+    return limitTtl(Math.max(this.#firstTtl(data), data.cookie?.originalMaxAge ?? 0));
   }
 
-  async #load(key: string): Promise<SessionData | null> {
-    const { created, data } = await this.#db.map(key).texts();
-    if (created === undefined || !data) return null;
-    const loaded = JSON.parse(data);
-    this.#stored.set(loaded, key);
+  async #load(hash: string): Promise<SessionData | null> {
+    const fields = await this.#keys.inTurn(this.#prefix, hash, "read", (key, limits) => this.#keys.db.map(key).texts(limits));
+    if (!isLive(fields) || !fields.data) return null;
+    const loaded = JSON.parse(fields.data);
+    this.#stored.set(loaded, hash);
     return loaded;
   }
 
-  async #loadAll(): Promise<SessionData[]> {
-    const keys = await keysWith(this.#db, this.#prefix);
-    return (await Promise.all(keys.map((key) => this.#load(key)))).filter((data) => data !== null);
+  async #loadAll(): Promise<ListedSession[]> {
+    const loading = (await this.#keys.list(this.#prefix)).map(async (key) => {
+      const hash = key.slice(this.#prefix.length);
+      const data = await this.#load(hash);
+      return data && Object.assign(data, { id: HANDLE + hash });
+    });
+    return (await Promise.all(loading)).filter((data) => data !== null);
   }
 
-  async #save(key: string, data: SessionData): Promise<void> {
-    const fields: Record<string, string> = { data: JSON.stringify(data) };
-    if (this.#stored.get(data) !== key) fields.created = "";
-    await this.#db.map(key).update(fields, { ttlMs: this.#ttlOf(data) });
-    this.#stored.set(data, key);
+  async #save(id: string, session: SessionData): Promise<void> {
+    if (id.startsWith(HANDLE)) throw new TypeError("set needs the ID of a session; only destroy takes a handle from all()");
+    const hash = hashOf(id);
+    const data = JSON.stringify(session); // the caller may change the session during the wait
+    await this.#keys.inTurn(this.#prefix, hash, "write", async (key, limits) => {
+      const map = this.#keys.db.map(key);
+      // An unknown object is a new session, or a copy of one that exists.
+      const found = this.#stored.get(session) === hash ? undefined : await map.texts(limits);
+      if (!found || isLive(found)) {
+        await map.update({ data }, { ...limits, ttlMs: this.#renewedTtl(session) });
+      } else {
+        // Without this test, a copy of the request that arrives late would remove the mark of a later logout.
+        const remove = "ended" in found ? ["ended"] : [];
+        await map.update({ data, created: "1" }, { ...limits, remove, ttlMs: this.#firstTtl(session) });
+      }
+      this.#stored.set(session, hash);
+    });
+  }
+
+  async #end(id: string): Promise<void> {
+    const hash = id.startsWith(HANDLE) ? id.slice(HANDLE.length) : hashOf(id);
+    await this.#keys.inTurn(this.#prefix, hash, "write", async (key, limits) => {
+      // The mark must outlast the session. If other nodes extend the session meanwhile, they extend the whole map.
+      const leftMs = await this.#keys.db.expiry(key).get(limits).catch(ignoreMissing);
+      const ttlMs = limitTtl(Math.max(leftMs ?? 0, this.#ttlMs));
+      await this.#keys.db.map(key).update({ ended: "" }, { ...limits, remove: ["created", "data"], ttlMs });
+    });
+  }
+
+  async #endAll(): Promise<void> {
+    await Promise.all((await this.#loadAll()).map(({ id }) => this.#end(id)));
   }
 
   /** Without a callback, a failure is logged. An unhandled rejection would end the server. */
   #finish<T>(work: Promise<T>, callback: Callback<T> | undefined): void {
     work.then((result) => callback?.(null, result), callback ?? console.error);
   }
+}
+
+/** Hashes the ID, which is a secret, because keys appear in logs. */
+function hashOf(id: string): string {
+  return createHash("sha256").update(id).digest("hex");
+}
+
+function isLive({ created, ended }: Record<string, string>): boolean {
+  // The adapter of release 0.6 writes an empty "created". It leaves "ended" in place when it uses an ID again.
+  if (created === "") return true;
+  return created !== undefined && ended === undefined;
 }

@@ -1,19 +1,22 @@
 import { check, type None } from "../arguments.js";
 import type { Database } from "../client.js";
-import { checkAdapter, keysWith } from "./shared.js";
+import type { DynamoError } from "../errors.js";
+import { Keys, limitTtl } from "./shared.js";
+
+/** The codes with which working nodes refuse a value. */
+const REFUSALS = ["too_large", "storage_full"];
 
 /** A storage adapter for Keyv, with ordinary keys. Each Keyv needs its own adapter. */
 export class KeyvStore {
   /** Keyv sets it. */
   namespace: string | undefined;
   readonly opts: { prefix: string };
-  readonly #db: Database;
+  readonly #keys: Keys;
 
   constructor(db: Database, options: { prefix?: string } = {}, ...extra: None) {
     check("KeyvStore", extra, options, ["prefix"]);
     this.opts = { prefix: options.prefix ?? "keyv/" };
-    this.#db = db;
-    checkAdapter(db, this.opts.prefix);
+    this.#keys = new Keys(db, this.opts.prefix);
   }
 
   /** Keyv's types require this method. The adapter has no events; its calls throw their errors. */
@@ -21,31 +24,45 @@ export class KeyvStore {
     return this;
   }
 
-  async get<Value>(key: string): Promise<Value | undefined> {
-    return (await this.#db.get(this.#key(key))).text as Value | undefined;
+  async get<Value>(name: string): Promise<Value | undefined> {
+    const result = await this.#keys.inTurn(this.#prefix, name, "read", (key, limits) => this.#keys.db.get(key, limits));
+    return result.text as Value | undefined;
   }
 
-  getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return Promise.all(keys.map((key) => this.get<Value>(key)));
+  getMany<Value>(names: string[]): Promise<(Value | undefined)[]> {
+    return Promise.all(names.map((name) => this.get<Value>(name)));
   }
 
-  async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    await this.#db.put(this.#key(key), value, { overwrite: true, ttlMs: ttlMs ? Math.max(1, ttlMs) : undefined });
+  /** Reports whether the value is stored. If the nodes refuse it, the key is deleted, because its old value is out of date. */
+  async set(name: string, value: string, ttlMs?: number): Promise<boolean> {
+    return this.#keys.inTurn(this.#prefix, name, "write", async (key, limits) => {
+      try {
+        await this.#keys.db.put(key, value, { ...limits, overwrite: true, ttlMs: ttlMs ? limitTtl(ttlMs) : undefined });
+        return true;
+      } catch (error) {
+        if (!REFUSALS.includes((error as DynamoError).code)) throw error;
+        console.warn(`dynamo-kv: the value of ${JSON.stringify(key)} is not cached: ${error}`);
+        await this.#keys.db.delete(key, limits);
+        return false;
+      }
+    });
   }
 
   /** Reports whether the key has existed. */
-  async delete(key: string): Promise<boolean> {
-    const existed = (await this.get(key)) !== undefined;
-    await this.#db.delete(this.#key(key));
-    return existed;
+  async delete(name: string): Promise<boolean> {
+    return this.#keys.inTurn(this.#prefix, name, "write", async (key, limits) => {
+      const old = await this.#keys.db.get(key, limits);
+      await this.#keys.db.delete(key, limits);
+      return old.value !== undefined;
+    });
   }
 
   /** Deletes the keys of this namespace. */
   async clear(): Promise<void> {
-    await this.#db.deleteMany(await keysWith(this.#db, this.#key("")));
+    await this.#keys.db.deleteMany(await this.#keys.list(this.#prefix));
   }
 
-  #key(key: string): string {
-    return `${this.opts.prefix}${encodeURIComponent(this.namespace ?? "")}/${key}`;
+  get #prefix(): string {
+    return `${this.opts.prefix}${encodeURIComponent(this.namespace ?? "")}/`;
   }
 }
