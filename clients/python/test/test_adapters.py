@@ -93,12 +93,13 @@ class AdaptersTest(unittest.TestCase):
         async def overlap() -> object:
             return await asyncio.gather(
                 cache.aset_many({"a": 1, "b": 2}),
+                cache.aget("b"),
                 cache.aget_many("ab"),
                 cache.adelete_many("ab"),
                 cache.aget("b"),
             )
 
-        self.assertEqual(asyncio.run(overlap()), [[], {"a": 1, "b": 2}, None, None])
+        self.assertEqual(asyncio.run(overlap()), [[], 2, {"a": 1, "b": 2}, None, None])
 
     def test_cache_increments_beyond_64_bits(self) -> None:
         cache = self.cache()
