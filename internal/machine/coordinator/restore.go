@@ -34,7 +34,10 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 	case code != core.CodeOK:
 	case len(c.view.Layouts.Live) > 1 || len(c.view.OtherDatacentres) > 0:
 		code = core.CodeUnsupported
-	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }), r.lacksConfirmedOwners():
+	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
+		code = core.CodeQuorum
+	case c.view.VotersLost, r.ownsRead() && r.lacksConfirmedOwners():
+		// These may not be the present owners. The client writes key by key, with its own quorum.
 		code = core.CodeQuorum
 	default:
 		code = t.mint(now)

@@ -63,7 +63,9 @@ func (r *request) lacksConfirmedOwners() bool {
 	if bug.On(bug.WriteWithoutVoters) {
 		return false
 	}
-	return r.c.view.VotersLost && !r.rule.Sloppy && !r.c.local.IsFilled(r.partition)
+	view := r.c.view
+	acknowledgesAlone := view.Unadmitted && view.ReadLayout().WriteQuorum(r.c.config.W) == 1
+	return !r.rule.Sloppy && (view.VotersLost || acknowledgesAlone) && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

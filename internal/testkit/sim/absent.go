@@ -127,3 +127,8 @@ func (w *facts) listsAllMembers(st *core.ClusterStatus) bool {
 	}
 	return true
 }
+
+// wasUnadmitted reports whether the disk of a process has waited for its admission during a request.
+func (p *process) wasUnadmitted(began time.Duration) bool {
+	return slices.ContainsFunc(p.viewsSince(began), func(v *core.View) bool { return v.Unadmitted })
+}

@@ -68,6 +68,26 @@ func outdatedWrite(t *testing.T) string {
 	return s.end()
 }
 
+// unadmittedWrite: W is 1, and the new disk of A reaches only one of the two other voters. It cannot know that it is still an
+// owner, so it acknowledges no strict write until they have admitted it.
+func unadmittedWrite(t *testing.T) string {
+	t.Helper()
+	plan := manualPlan(1, 3)
+	plan.R = 3
+	plan.W = 1
+	s := newFillStage(t, plan)
+	s.noPulls = true
+	s.must(s.Kill(s.c))
+	s.replace(s.a)
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true}); code != core.CodeQuorum {
+		return fmt.Sprintf("a strict write ends with %v", code)
+	}
+	s.must(s.Start(s.c))
+	s.run(10 * time.Second)
+	s.put(s.a, true)
+	return s.end()
+}
+
 // TestRefillNeedsNoOperator replaces a disk in clusters where one voter survives, with and without another copy.
 func TestRefillNeedsNoOperator(t *testing.T) {
 	for _, replicas := range []int{1, 2} {

@@ -190,7 +190,10 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 	switch code {
 	case core.CodeStale:
 		keeps := func(p *process) bool { return p.lostDisk.keptAt > recently && keepsPartition(p.lostDisk.lastKept, at) }
-		return c.excusedIf(anyFailed, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
+		lacksVoters := func(p *process) bool { // they are members that do not answer
+			return p.isIn(at.working) && slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool { return v.VotersLost })
+		}
+		return c.excusedIf(anyFailed || anyNode(lacksVoters), sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
 	case core.CodeUnsupported:
 		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
 	default:
@@ -224,6 +227,9 @@ func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 	for p := range c.membersIn(at.working) {
 		switch shard := p.shards[int(at.partition)%len(p.shards)]; {
 		case shard.filling || shard.filledAt >= a.began:
+			if a.operation.write != nil && l.WriteQuorum(c.plan.W) == 1 && p.wasUnadmitted(a.began) {
+				return true
+			}
 			unfilled++
 		case l.Owns(p.id, at.partition):
 			filled++

@@ -43,6 +43,7 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "leave-beside-unfilled", Bug: bug.LeaveBesideUnfilled, Run: leaveBesideUnfilled},
 		{Name: "outdated-read", Bug: bug.FillUnadmitted, Run: outdatedRead},
 		{Name: "outdated-write", Bug: bug.WriteWithoutVoters, Run: outdatedWrite},
+		{Name: "unadmitted-write", Bug: bug.WriteWithoutVoters, Run: unadmittedWrite},
 	}
 }
 

@@ -80,8 +80,8 @@ func (u *Upkeep) Advance(now core.Now) {
 		u.Reset()
 		return
 	case u.kind:
-	case agreeOnFormat, firstGuard, allowPlan:
-		u.Wanted.At = now.Mono // perhaps only this node knows of the request or plan
+	case agreeOnFormat, firstGuard, allowPlan, admitDisk:
+		u.Wanted.At = now.Mono // perhaps only this node knows of the request, plan or disk
 	default:
 		u.Wanted.At = now.Mono + time.Duration(u.rank())*voting.Timeout
 	}
@@ -139,10 +139,10 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 		return nothing, nil // nodes of older releases cannot vote
 	case t.Layouts.Phase == core.PhaseCopy && d.IsOpen(newest.Name()) && u.planner.AllSynced(newest) && !t.FillsDatacentre(t.Layouts.Live[0], d):
 		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
-	case t.Layouts.Phase == core.PhaseDone && !d.HasMovedPast(newest.Name()) && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
-		return updateVoters, u.moveTo(newest)
 	case u.needsAdmission():
 		return admitDisk, func(s decision.State) decision.State { return s.WithNewDisk(u.roster.Self.Disk()) }
+	case t.Layouts.Phase == core.PhaseDone && !d.HasMovedPast(newest.Name()) && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
+		return updateVoters, u.moveTo(newest)
 	case u.planner.Proposed != nil:
 		return allowPlan, u.allow(u.planner.Proposed)
 	}
