@@ -1,0 +1,43 @@
+package redis
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// withLayout is a stepper whose node has a layout, which lists need.
+type withLayout struct {
+	*stepper
+	layout *ring.Layout
+}
+
+func (b withLayout) Status() core.ClusterStatus {
+	s := b.stepper.Status()
+	s.Layouts = core.LayoutState{Live: []*ring.Layout{b.layout}, Phase: core.PhaseDone}
+	return s
+}
+
+func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
+	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const list = "guarded_list "
+	withStepper(t, func(b *stepper) {
+		b.wantWaiting(0)
+		b.server.Backend = withLayout{b, layout}
+		b.send("SELECT 2")
+		b.wantReply("+OK")
+		b.send("FLUSHDB")
+		for _, name := range []string{"first", "second"} {
+			key := core.NewGuardedKey(2, core.NewKey(name))
+			b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key}})
+			b.answer(list, core.Result{Code: core.CodeTimeout}) // this ends the page
+			b.answer("guarded_write "+name, core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}})
+		}
+		b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
+		b.wantReply("+OK")
+	})
+}
