@@ -128,7 +128,9 @@ func (w *facts) listsAllMembers(st *core.ClusterStatus) bool {
 	return true
 }
 
-// wasUnadmitted reports whether the disk of a process has waited for its admission during a request.
-func (p *process) wasUnadmitted(began time.Duration) bool {
-	return slices.ContainsFunc(p.viewsSince(began), func(v *core.View) bool { return v.Unadmitted })
+// refusedStrictWrites reports whether the manual has let an owner that is not filled refuse strict writes during a request.
+func (w *facts) refusedStrictWrites(p *process, began time.Duration) bool {
+	return slices.ContainsFunc(p.viewsSince(began), func(v *core.View) bool {
+		return v.VotersLost || v.Unadmitted && v.ReadLayout().WriteQuorum(w.plan.W) == 1
+	})
 }

@@ -227,7 +227,7 @@ func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 	for p := range c.membersIn(at.working) {
 		switch shard := p.shards[int(at.partition)%len(p.shards)]; {
 		case shard.filling || shard.filledAt >= a.began:
-			if a.operation.write != nil && l.WriteQuorum(c.plan.W) == 1 && p.wasUnadmitted(a.began) {
+			if a.operation.write != nil && c.refusedStrictWrites(p, a.began) {
 				return true
 			}
 			unfilled++

@@ -119,7 +119,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
 		sessionStale: {
-			"session-stale", "a read with a context", "while a member does not work",
+			"session-stale", "a read with a context", "while a member does not work, or all voters are lost",
 			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
 		},
 		keptTables: {
