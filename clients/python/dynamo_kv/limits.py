@@ -68,7 +68,7 @@ class DynamoStorage(Storage):
         self._client.delete(self._key(key))
 
     def reset(self) -> int:
-        keys = set(self._client.keys(self._prefix))
+        keys = set(self._client.keys(self._prefix, confirm_deletes=True))
         self._client.delete_many(keys)
         return len(keys)
 

@@ -61,6 +61,13 @@ class AnswersTest(unittest.TestCase):
         self.assertEqual(DynamoCache(self.address, {"OPTIONS": PATIENT}).incr("k"), 42)
         self.assertEqual((self.sent[-1].body, self.sent[-1].headers["If-Match"]), (b"42", '"7"'))
 
+    def test_only_lists_for_deletes_confirm_them(self) -> None:
+        self.assertEqual(list(self.serve((200, {}), (200, {}), (200, {})).keys()), [])
+        DynamoStorage(f"dynamo://{self.address}", **PATIENT).reset()
+        DynamoCache(self.address, {"OPTIONS": {**PATIENT, "guarded": False}}).clear()
+        confirmed = [request.headers["Dynamo-Confirm-Deletes"] for request in self.sent]
+        self.assertEqual(confirmed, [None, "default", "default"])
+
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")
         with self.assertRaises(UnavailableError) as caught:

@@ -13,6 +13,18 @@ const CLIENT = ["user", "secret", "timeoutMs", "attemptTimeoutMs", "shuffle", "m
 
 const LIST_MS = 30_000; // for a page of keys, as in the HTTP API
 
+export interface ListOptions extends Options {
+  /** Set it if you delete what you list. It completes earlier deletes that too few nodes store. */
+  confirmDeletes?: boolean;
+}
+
+const LIST = [...READ, "confirmDeletes"];
+
+function listRequest(path: string, prefix: Data | undefined, options: ListOptions): Request {
+  const headers = { "Dynamo-Confirm-Deletes": options.confirmDeletes ? "default" : undefined };
+  return { ...requestOf("GET", path, options, { prefix }), headers };
+}
+
 /** All operations of a client or a session. */
 export class Database extends Store {
   /** Returns a session, whose gets see its own latest put or delete. */
@@ -51,9 +63,9 @@ export class Database extends Store {
   }
 
   /** Yields the ordinary keys that have a prefix, in no order. */
-  keys(prefix?: Data, options: Options = {}, ...extra: None): AsyncGenerator<string, void> {
-    check("keys", extra, options, READ);
-    return this.#names(requestOf("GET", "/v1/keys", options, { prefix }), "keys", "key");
+  keys(prefix?: Data, options: ListOptions = {}, ...extra: None): AsyncGenerator<string, void> {
+    check("keys", extra, options, LIST);
+    return this.#names(listRequest("/v1/keys", prefix, options), "keys", "key");
   }
 
   /** Yields the guarded keys that have a prefix, in no order. */
@@ -63,9 +75,9 @@ export class Database extends Store {
   }
 
   /** Yields the names of the collections that have a prefix, in no order. */
-  collections(prefix?: Data, options: Options = {}, ...extra: None): AsyncGenerator<string, void> {
-    check("collections", extra, options, READ);
-    return this.#names(requestOf("GET", "/v1/collections", options, { prefix }), "collections", "name");
+  collections(prefix?: Data, options: ListOptions = {}, ...extra: None): AsyncGenerator<string, void> {
+    check("collections", extra, options, LIST);
+    return this.#names(listRequest("/v1/collections", prefix, options), "collections", "name");
   }
 
   /** Throws UnavailableError unless a node can serve all ordinary keys, or with `guarded` all keys. */

@@ -1,5 +1,5 @@
 export { type Data, toBytes } from "./bytes.js";
-export { Client, type Database } from "./client.js";
+export { Client, type Database, type ListOptions } from "./client.js";
 export type { ClientOptions } from "./cluster.js";
 export type { Collection, Page, RangeOptions, SelectOptions } from "./collection.js";
 export {

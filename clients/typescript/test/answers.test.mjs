@@ -2,8 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
+import { SessionStore } from "dynamo-kv/express-session";
+import { KeyvStore } from "dynamo-kv/keyv";
 
 const failure = (code, outcome = "not_written", message = "") => ({ error: { code, outcome, message } });
 
@@ -30,6 +33,23 @@ test("an increment is retried only if it was not written", async () => {
   const { db, urlsWith } = serve(probe, [503, failure("quorum")], probe, [503, failure("quorum", "unknown")]);
   await assert.rejects(db.counter("k").add(), { name: "UnavailableError", mayBeStored: true });
   assert.deepEqual(urlsWith("/counters/"), [false, true, false, true]);
+});
+
+test("only lists for deletes confirm them", async () => {
+  const { db, sent } = serve([200, {}], [200, {}], [200, {}]);
+  await db.keys().next();
+  await new RateLimitStore(db).resetAll();
+  await new KeyvStore(db).clear();
+  const confirmed = sent.map(({ headers }) => headers.get("Dynamo-Confirm-Deletes"));
+  assert.deepEqual(confirmed, [null, "default", "default"]);
+});
+
+test("clearing sessions ends each listed one, whatever a read shows", async () => {
+  const { db, sent } = serve([200, { keys: [{ key: "express/session/a" }] }], [404, failure("not_found")], [200, {}]);
+  const store = new SessionStore(db);
+  await promisify(store.clear.bind(store))();
+  assert.equal(sent[0].headers.get("Dynamo-Confirm-Deletes"), "default");
+  assert.equal(sent.at(-1).method, "POST");
 });
 
 test("a release without the parameter context", async () => {

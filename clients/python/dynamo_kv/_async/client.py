@@ -109,9 +109,14 @@ class Client(Store):
         """Returns a lock, which a `with` statement acquires. `wait` limits the wait for another holder."""
         return Lock(self._cluster, key, db, ttl, wait)
 
-    def keys(self, prefix: Data = "", **options: Unpack[Options]) -> AsyncGenerator[str, None]:
-        """Yields the ordinary keys that have a prefix, in no order."""
-        return self._names("keys", prefix, options)
+    def keys(
+        self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
+    ) -> AsyncGenerator[str, None]:
+        """Yields the ordinary keys that have a prefix, in no order.
+
+        Pass `confirm_deletes` if you delete them. It completes earlier deletes that too few nodes store.
+        """
+        return self._names("keys", prefix, options, confirm_deletes=confirm_deletes)
 
     def guarded_keys(
         self, prefix: Data = "", *, db: int = 1, timeout: Duration | None = None
@@ -119,15 +124,19 @@ class Client(Store):
         """Yields the guarded keys that have a prefix, in no order."""
         return self._names("guarded", prefix, {"db": db, "timeout": timeout})
 
-    def collections(self, prefix: Data = "", **options: Unpack[Options]) -> AsyncGenerator[str, None]:
+    def collections(
+        self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
+    ) -> AsyncGenerator[str, None]:
         """Yields the names of the collections that have a prefix, in no order."""
-        return self._names("collections", prefix, options)
+        return self._names("collections", prefix, options, confirm_deletes=confirm_deletes)
 
     async def _names(
-        self, route: str, prefix: Data, options: Mapping[str, object]
+        self, route: str, prefix: Data, options: Mapping[str, object], *, confirm_deletes: bool = False
     ) -> AsyncGenerator[str, None]:
         entries, name = ("collections", "name") if route == "collections" else ("keys", "key")
         query = query_of(options, {"prefix": prefix or None, "limit": None})
-        async for page in self._cluster.pages(Request("GET", f"/v1/{route}", query, extra_time=LIST_SECONDS)):
+        headers = {"Dynamo-Confirm-Deletes": "default" if confirm_deletes else None}
+        request = Request("GET", f"/v1/{route}", query, headers, extra_time=LIST_SECONDS)
+        async for page in self._cluster.pages(request):
             for entry in page.get(entries) or []:
                 yield name_of(entry, name)

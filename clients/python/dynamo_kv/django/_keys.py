@@ -152,4 +152,4 @@ class OrdinaryKeys:
         return existed
 
     def clear(self, prefix: str) -> None:
-        self._client.delete_many(self._client.keys(prefix))
+        self._client.delete_many(self._client.keys(prefix, confirm_deletes=True))

@@ -53,7 +53,7 @@ export class RateLimitStore {
   }
 
   async resetAll(): Promise<void> {
-    await this.#keys.db.deleteMany(await this.#keys.list(this.prefix));
+    await this.#keys.clear(this.prefix);
   }
 
   async #count(key: string, amount: number, limits: Limits): Promise<Hit> {

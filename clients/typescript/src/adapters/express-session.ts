@@ -137,7 +137,9 @@ export class SessionStore extends session.Store {
   }
 
   async #endAll(): Promise<void> {
-    await Promise.all((await this.#loadAll()).map(({ id }) => this.#end(id)));
+    // Sessions that look ended are ended again, because an earlier attempt may have reached only one node.
+    const keys = await this.#keys.list(this.#prefix, { confirmDeletes: true });
+    await Promise.all(keys.map((key) => this.#end(HANDLE + key.slice(this.#prefix.length))));
   }
 
   /** Without a callback, a failure is logged. An unhandled rejection would end the server. */

@@ -59,7 +59,7 @@ export class KeyvStore {
 
   /** Deletes the keys of this namespace. */
   async clear(): Promise<void> {
-    await this.#keys.db.deleteMany(await this.#keys.list(this.#prefix));
+    await this.#keys.clear(this.#prefix);
   }
 
   get #prefix(): string {

@@ -1,5 +1,5 @@
 import { hex, toBytes } from "../bytes.js";
-import type { Database } from "../client.js";
+import type { Database, ListOptions } from "../client.js";
 import type { DynamoError } from "../errors.js";
 import { type Access, type KeyOrder, nameOf } from "../order.js";
 import type { Limits } from "../wire.js";
@@ -30,11 +30,16 @@ export class Keys {
   }
 
   /** Lists the stored keys with a prefix, when their earlier writes have ended. */
-  async list(prefix: string): Promise<string[]> {
+  async list(prefix: string, options?: ListOptions): Promise<string[]> {
     await this.#order.awaitPrefix(prefix);
     const keys = new Set<string>(); // a list can repeat a key
-    for await (const key of this.db.keys(prefix)) keys.add(key);
+    for await (const key of this.db.keys(prefix, options)) keys.add(key);
     return [...keys];
+  }
+
+  /** Deletes the keys with a prefix. */
+  async clear(prefix: string): Promise<void> {
+    await this.db.deleteMany(await this.list(prefix, { confirmDeletes: true }));
   }
 }
 
