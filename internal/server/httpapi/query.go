@@ -68,7 +68,10 @@ func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 	names := append(make([]string, 0, usualParams), "r", "w", "timeout", "quorum", "repair")
 	names = append(core.Flags.AppendFlags(names), "ttl", "expires", "wait")
 	if mayDeclineContext(r.URL.Path) {
-		names = append(names, "context", "window")
+		names = append(names, "context")
+	}
+	if strings.HasPrefix(r.URL.Path, countersPrefix) {
+		names = append(names, "window")
 	}
 	if isRow {
 		names = append(names, "row")
@@ -79,8 +82,7 @@ func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 
 // checkWindow refuses a window unless the request adds to a counter.
 func (p *params) checkWindow(r *http.Request) error {
-	addsToCounter := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, countersPrefix)
-	if p.window != 0 && !addsToCounter {
+	if p.window != 0 && r.Method != http.MethodPost {
 		return rules.Invalidf("window is only allowed for POST %s{key}", countersPrefix)
 	}
 	return nil

@@ -56,6 +56,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
+			"Envelope.Msg.Result.WindowLeft", // the first node computes it
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it
