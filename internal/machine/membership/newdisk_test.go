@@ -134,6 +134,33 @@ func TestAcceptLostVoters(t *testing.T) {
 	}
 }
 
+// TestDatacentreLosesAllVoters replaces all disks of one datacentre. After the loss is accepted, the other one follows the new line.
+func TestDatacentreLosesAllVoters(t *testing.T) {
+	w, eu, us := divided(t)
+	for _, n := range us {
+		n.crash()
+	}
+	for _, n := range us {
+		n.beginEmpty(t, eu[0])
+	}
+	w.run(time.Minute)
+	if !us[0].view.VotersLost || eu[0].view.VotersLost {
+		t.Fatalf("voters are lost in us: %v, in eu: %v", us[0].view.VotersLost, eu[0].view.VotersLost)
+	}
+	us[0].request(core.Change{Kind: core.AcceptLoss, Force: true})
+	w.run(10 * time.Second)
+	eu[0].crash()
+	eu[0].restart(t)
+	w.run(time.Minute)
+	for _, n := range slices.Concat(eu, us) {
+		st := n.machine.Status()
+		forks := len(st.Decisions.Line) + len(st.OtherDatacentres[0].Decisions.Line)
+		if forks != 1 || len(st.OtherLine) > 0 || n.view.Unadmitted || n.view.VotersLost {
+			t.Errorf("%s knows %d forks, and takes %v for another cluster: %+v", st.Self, forks, st.OtherLine, st.Decisions)
+		}
+	}
+}
+
 // TestForcedRemovalWithoutVoters checks that a removal by force still needs no voter, and then begins a new line too.
 func TestForcedRemovalWithoutVoters(t *testing.T) {
 	c := newMisled(t)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -24,6 +25,12 @@ type AbsenteeStats struct {
 	OutdatedJoins uint64 // new disks that have joined with a layout whose owners answer no reads any more
 	VotersLost    uint64 // times that a node has found all voters lost
 	Accepted      uint64 // times that an operator has accepted their loss
+}
+
+// String lists the counts.
+func (s *AbsenteeStats) String() string {
+	return fmt.Sprintf("%d new disks joined with an outdated layout; nodes found all voters lost %d times, and operators accepted that %d times",
+		s.OutdatedJoins, s.VotersLost, s.Accepted)
 }
 
 // WithAbsentees adds absentees to a plan that can lose disks. In a single datacentre, the first absentee is a spare node, which

@@ -304,8 +304,7 @@ func (s *Stats) String() string {
 	line("growth", "%d nodes joined, %d layout changes, %d times that nodes were added during faults, %d faults during layout changes, %d restarts, %d with a new address; settled within %v after healing",
 		s.Joined, s.LayoutChanges, s.NodesAddedUnderFault, s.FaultsInLayoutChange, s.Restarts, s.AddressChanges, s.SettleTime.Round(time.Second))
 	line("bystanders", "%d missed a layout change, %d of them not their first in a row", s.Bystanders.Missed, s.Bystanders.Again)
-	line("absentees", "%d new disks joined with an outdated layout; nodes found all voters lost %d times, and operators accepted that %d times",
-		s.Absentees.OutdatedJoins, s.Absentees.VotersLost, s.Absentees.Accepted)
+	line("absentees", "%v", &s.Absentees)
 	line("health", "%d peers suspected, %d dead and down, %d dead but up, %d alive again; %d long failures detected",
 		s.Suspected, s.DeadAndDown, s.DeadButUp, s.AliveAgain, s.Detected)
 	line("breakers", "%d opened, %d half-open, %d closed again, %d opened again after a probe",
