@@ -111,6 +111,7 @@ func refillOtherDatacentre(t *testing.T) string {
 	newDisks := c.edit
 	c.edit = func(v *core.View) {
 		newDisks(v)
+		v.Unadmitted = here.Has(v.Self) // no voter is left to admit them
 		for i := range v.Peers {
 			if there.Has(v.Peers[i].ID) {
 				v.Peers[i].HomeID = "us"
