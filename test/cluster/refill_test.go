@@ -163,11 +163,11 @@ func TestRefillWaitsForDeadOwner(t *testing.T) {
 // follows the advice.
 func TestLossOfAllVoters(t *testing.T) {
 	t.Parallel()
-	n1 := startNodes(t, 1, "--engine", "memory")[0]
+	n1 := startNode(t, "n1", nil, "--engine", "memory")
 	spare := startNode(t, "spare", []*process{n1}, "--spare")
 	untilRarely(t, "the spare to join", func() error {
-		out := n1.run("", "dynamo status")
-		return unless(strings.Contains(out, "spare"), "%s", out)
+		st, err := spare.status()
+		return errors.Join(err, unless(st.Serving && st.Reachable == 1, "it waits for %q", st.WaitsFor))
 	})
 	spare.run("", "dynamo put lock ann --guarded")
 	n1.kill()
