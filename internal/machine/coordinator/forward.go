@@ -106,6 +106,11 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 	} else {
 		f.listOwners()
 	}
+	if r.each {
+		// An overwrite may read and write in the other datacentres before it mints its second version. On a long link,
+		// one owner after the other would run out of time.
+		f.giveMoreTime(2 * r.c.longestForeignTrip())
+	}
 	return then(settle)
 }
 
@@ -230,7 +235,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	result := reply.Result
 	p.State = quorum.Failed
 	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
-		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout))
+		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout)) // the next owners would run out of time too
 		return then(settle)
 	}
 	if result.Outcome == core.NotWritten {
@@ -255,8 +260,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	return then(settle)
 }
 
-// giveMoreTime extends the timeouts of the owners that were not asked yet. An earlier owner has run out of time, and they would
-// run out of time too.
+// giveMoreTime extends the timeouts of the owners that were not asked yet.
 func (f *forwarding) giveMoreTime(slack time.Duration) {
 	for i := range f.r.calls.peers {
 		if p := &f.r.calls.peers[i]; p.State == quorum.Idle {

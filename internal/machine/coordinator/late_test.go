@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -173,6 +174,25 @@ func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, Clock: b.peerClock()})
 	if has := b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock(); has < had+200*ms {
 		t.Errorf("the first owner had %v, and the next one has %v", had, has)
+	}
+}
+
+// With a quorum in each datacentre, these round trips cross the link. Already the first owner gets the time for them.
+func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
+	const trip = 200 * ms
+	timeWith := func(q core.Quorum) time.Duration {
+		b := newBench(t, "f", 6)
+		v := *b.Coordinator.view
+		v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", v.Layouts)}
+		v.Peers = append(slices.Clone(v.Peers), core.Peer{ID: "x", Addr: "x", HomeID: "us", Status: core.Alive, Trip: trip})
+		b.SetView(b.now, &v, &b.out)
+		r := b.put(false)
+		r.Options.Quorum = q
+		b.submit(r)
+		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
+	}
+	if local, each := timeWith(core.QuorumStrict), timeWith(core.QuorumEach); (each - local).Round(10*ms) != 2*trip {
+		t.Errorf("the owner has %v for its own datacentre, and %v for each one", local, each)
 	}
 }
 

@@ -73,3 +73,13 @@ func (r *request) nearestForeignOwner() id.Node {
 	}
 	return nearest.ID
 }
+
+// longestForeignTrip returns the longest round trip to a member of another datacentre, or 0.
+func (c *Coordinator) longestForeignTrip() (trip time.Duration) {
+	for i := range c.view.Peers {
+		if p := &c.view.Peers[i]; p.HomeID != c.view.HomeID {
+			trip = max(trip, p.Trip)
+		}
+	}
+	return trip
+}
