@@ -71,7 +71,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{3}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 		{bug.TrustUnconfirmed, 40, []string{"durable"}, []uint64{4}},
-		{bug.DifferenceWithoutDigest, 60, []string{"durable"}, []uint64{12}},
+		{bug.DifferenceWithoutDigest, 60, []string{"durable"}, []uint64{29}},
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
@@ -211,8 +211,8 @@ func transactionBugs() []seeded {
 // absenteeBugs returns the bugs that runs with absentees must find. They have scenarios, too.
 func absenteeBugs() []seeded {
 	return []seeded{
-		{bug.AdmitOwnDisk, 40, []string{"strict quorum"}, nil},
-		{bug.FillUnadmitted, 40, []string{"strict quorum"}, nil},
+		{bug.AdmitOwnDisk, 40, []string{"strict quorum"}, []uint64{1}},
+		{bug.FillUnadmitted, 40, []string{"strict quorum"}, []uint64{1}},
 	}
 }
 
@@ -239,7 +239,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedListUndecided, 40, linearizable, []uint64{5}},
+		{bug.GuardedListUndecided, 40, linearizable, []uint64{9}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}
