@@ -159,6 +159,8 @@ type Config struct {
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).
 	RedisConditions string
+	// Databases.
+	RedisUnordered string
 
 	// Protocol for messages to peers: tcp, grpc or http; tcp is the fastest, http sends JSON and
 	// is the slowest; every node accepts all of them (default tcp).

@@ -207,6 +207,9 @@ func (n *Node) Status() Status {
 	for _, r := range n.service.RedisRefusals() {
 		out.RedisRefusals = append(out.RedisRefusals, RedisRefusal(r))
 	}
+	for _, w := range n.service.RedisOrderWaits() {
+		out.RedisOrderWaits = append(out.RedisOrderWaits, RedisOrderWait(w))
+	}
 	return out
 }
 
@@ -248,6 +251,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
 		MeasureSpace: c.Room.Enabled, Logger: c.Logger,
 	}
+	o.RedisUnordered, _ = settings.ParseDatabases(c.RedisUnordered) // Validate has checked it
 	if c.Metrics.Enabled {
 		o.Buckets = c.Metrics.Buckets
 	}

@@ -65,6 +65,19 @@ type Status struct {
 	ClientCertificates []ClientCertificate
 	// RedisRefusals has the commands of Redis that this node has refused as unsupported, the latest first.
 	RedisRefusals []RedisRefusal
+	// RedisOrderWaits has the databases of Redis in which most commands at this node have waited for the order of their
+	// connection, during a minute of the last hour. See Config.RedisUnordered.
+	RedisOrderWaits []RedisOrderWait
+}
+
+// RedisOrderWait describes up to a minute in which most commands for a database of Redis have waited, because their
+// connections had earlier commands for other keys.
+type RedisOrderWait struct {
+	Database int       // 1 to 15
+	Commands uint64    // the commands with keys that the node got in that time
+	Waited   uint64    // those of them that have waited
+	Last     time.Time // the time of the latest wait
+	Client   string    // the address of the client that had it
 }
 
 // RedisRefusal counts how often a command of Redis was refused for one reason, since the start of the node.

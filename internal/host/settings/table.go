@@ -123,6 +123,8 @@ func requests() []Setting {
 			"additional host:port for clients of Redis, such as :6379; if empty, they use the main address"),
 		setting("RedisConditions", "redis-conditions", "off", oneOf("off", "local").orAlias(""),
 			"whether database 0 of Redis accepts NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
+		setting("RedisUnordered", "redis-unordered", "", guardedDatabases(),
+			"databases of Redis in which a command waits only for the earlier commands of its connection that have a common key: %s; for caches and rate limiters; an unlock can then overtake a write whose reply the client has not awaited"),
 	}
 }
 

@@ -57,6 +57,14 @@ func (s *Service) RedisRefusals() []nodestatus.RedisRefusal {
 	return nil
 }
 
+// RedisOrderWaits returns the databases of Redis in which most commands have recently waited for the order of their connection.
+func (s *Service) RedisOrderWaits() []nodestatus.RedisOrderWait {
+	if p := s.parts.Load(); p != nil {
+		return p.redis.OrderWaits()
+	}
+	return nil
+}
+
 // logDropped returns the number of lines that the log handler has dropped, if the handler has a
 // method that counts them.
 func (s *Service) logDropped() uint64 {

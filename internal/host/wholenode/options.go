@@ -46,7 +46,8 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
-	LocalConditions bool // see redis.Options
+	LocalConditions bool    // see redis.Options
+	RedisUnordered  []uint8 // see redis.Options.Unordered
 
 	MeasureSpace bool            // refuse writes if the storage is full
 	Buckets      []time.Duration // bounds of histograms; without them there are no metrics

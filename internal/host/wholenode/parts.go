@@ -224,7 +224,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Pollers: p.pollers, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
-		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
+		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -235,7 +235,8 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
-		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState, RedisRefusals: p.redis.Refusals,
+		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
+		RedisRefusals: p.redis.Refusals, RedisOrderWaits: p.redis.OrderWaits,
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

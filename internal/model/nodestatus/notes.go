@@ -46,6 +46,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n.addWork(st)
 	n.addRemoval(st, now)
 	n.addRedisRefusals(st.RedisRefusals, now)
+	n.addRedisOrderWaits(st.RedisOrderWaits)
 	n.addCertificate(&st.TLS, now)
 	n.addClientCertificates(st.ClientCertificates, now)
 	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)

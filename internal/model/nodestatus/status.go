@@ -70,6 +70,9 @@ type Status struct {
 	// RedisRefusals has the commands of Redis that were refused as unsupported, the latest first: at this node, or with all=true
 	// in the cluster.
 	RedisRefusals []RedisRefusal `json:"redis_refusals,omitempty"`
+	// RedisOrderWaits has the databases of Redis in which most commands have waited for the order of their connection, during
+	// a minute of the last hour: at this node, or with all=true at any node.
+	RedisOrderWaits []RedisOrderWait `json:"redis_order_waits,omitempty"`
 	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys, client certificates and refusals are missing.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
@@ -236,7 +239,7 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside, ClientCertificates and RedisRefusals, which need
+// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside, ClientCertificates and the fields about Redis, which need
 // more than st. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{

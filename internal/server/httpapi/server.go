@@ -63,6 +63,8 @@ type Options struct {
 	TLS func() nodestatus.TLS
 	// RedisRefusals returns the counts of the refused commands of Redis. It may be nil.
 	RedisRefusals func() []nodestatus.RedisRefusal
+	// RedisOrderWaits returns the databases of Redis whose commands mostly wait for their connection. It may be nil.
+	RedisOrderWaits func() []nodestatus.RedisOrderWait
 	// ClientCertificates returns the certificates of clients that expire first. It may be nil.
 	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
@@ -112,6 +114,9 @@ type Server struct {
 func New(o Options) *Server {
 	if o.RedisRefusals == nil {
 		o.RedisRefusals = func() []nodestatus.RedisRefusal { return nil }
+	}
+	if o.RedisOrderWaits == nil {
+		o.RedisOrderWaits = func() []nodestatus.RedisOrderWait { return nil }
 	}
 	if o.ClientCertificates == nil {
 		o.ClientCertificates = func() []nodestatus.ClientCertificate { return nil }

@@ -36,6 +36,7 @@ func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
 	out.ClientCertificates, out.SetAside = s.ClientCertificates(), s.SetAside()
 	out.RedisRefusals = s.RedisRefusals()
+	out.RedisOrderWaits = s.RedisOrderWaits()
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	return out
 }

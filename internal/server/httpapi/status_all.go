@@ -17,15 +17,19 @@ type peerStatus struct {
 	Forgetting         nodestatus.Forgetting          `json:"forgetting"`
 	ClientCertificates []nodestatus.ClientCertificate `json:"client_certificates,omitempty"`
 	RedisRefusals      []nodestatus.RedisRefusal      `json:"redis_refusals,omitempty"`
+	RedisOrderWaits    []nodestatus.RedisOrderWait    `json:"redis_order_waits,omitempty"`
 }
 
 // statusForPeer answers another node that collects the status of all members.
 func (s *Server) statusForPeer(w http.ResponseWriter, _ *http.Request) {
 	st := nodestatus.Of(s.Backend.Status(), time.UTC)
-	s.writeJSON(w, http.StatusOK, peerStatus{Node: st.Node, Forgetting: st.Forgetting, ClientCertificates: s.ClientCertificates(), RedisRefusals: s.RedisRefusals()})
+	s.writeJSON(w, http.StatusOK, peerStatus{
+		Node: st.Node, Forgetting: st.Forgetting, ClientCertificates: s.ClientCertificates(),
+		RedisRefusals: s.RedisRefusals(), RedisOrderWaits: s.RedisOrderWaits(),
+	})
 }
 
-// addOthers adds the overdue keys, client certificates and refusals of the other members to a status. It asks only those that are
+// addOthers adds the overdue keys, client certificates, refusals and waits of the other members to a status. It asks only those that are
 // alive, because the others would delay the answer.
 func (s *Server) addOthers(ctx context.Context, st *core.ClusterStatus, out *nodestatus.Status, q nodeQuery) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
@@ -46,12 +50,14 @@ func (s *Server) addOthers(ctx context.Context, st *core.ClusterStatus, out *nod
 			}
 			out.ClientCertificates = append(out.ClientCertificates, said.ClientCertificates...)
 			out.RedisRefusals = append(out.RedisRefusals, said.RedisRefusals...)
+			out.RedisOrderWaits = append(out.RedisOrderWaits, said.RedisOrderWaits...)
 		case m.ID != st.Self && m.State != core.Left:
 			out.Unanswered = append(out.Unanswered, string(m.ID))
 		}
 	}
 	out.ClientCertificates = nodestatus.FirstToExpire(out.ClientCertificates)
 	out.RedisRefusals = nodestatus.MergeRefusals(out.RedisRefusals)
+	out.RedisOrderWaits = nodestatus.LatestOrderWaits(out.RedisOrderWaits)
 }
 
 // askStatus returns the answer of the node at an address, or the zero value if there is none.

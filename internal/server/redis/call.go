@@ -35,6 +35,10 @@ type call struct {
 	keys     int      // number of keys, or allKeys
 	key      core.Key // the first one
 	writes   bool
+	// keySet has the keys, sorted and each once, if they are 2 to core.MaxTransactionKeys guarded keys and the call is not unordered.
+	keySet     []string
+	unordered  bool // it names its keys, and they are in a database of Options.Unordered
+	onlyQueued bool // it names its keys, and follows MULTI
 
 	atomic    bool // it writes all its keys or none
 	pipelined bool // other commands have arrived together with this one
@@ -45,24 +49,6 @@ type call struct {
 	last   bool // send the reply at once, because no further command has arrived
 	silent bool // the client wants no reply
 	open   int  // keys of beginKey whose work has not ended
-}
-
-// allKeys is the number of keys of a command that depends on any key.
-const allKeys = 1 << 30
-
-// conflicts reports whether c may only begin when an earlier call has ended. Both have keys. Commands for guarded keys keep their
-// order also if their keys differ, so that a lock is not released before the write that it protects. For one key, package batch
-// keeps it.
-func (c *call) conflicts(earlier *call) bool {
-	switch {
-	case c.database != 0 || earlier.database != 0:
-		return c.database != earlier.database || c.keys > 1 || earlier.keys > 1 || !c.key.Equal(earlier.key)
-	case !c.writes && !earlier.writes:
-		return false
-	case c.keys == 1 && earlier.keys == 1:
-		return c.key.Equal(earlier.key)
-	}
-	return true
 }
 
 // request is what a call asks the runtime about one key. It may ask several times, one after the other.

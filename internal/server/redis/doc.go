@@ -8,7 +8,9 @@
 //	receive.go     which goroutine reads a connection; package poll waits for many at once
 //	read.go        commands in the received data
 //	write.go       replies
-//	session.go     the queue of calls, their order and their replies
+//	session.go     the queue of calls, and their replies
+//	order.go       which earlier calls a call waits for; order_waits.go counts these waits for the status
+//	unordered.go   the order of each key, in the databases of --redis-unordered
 //	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see

@@ -94,6 +94,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		c.keys = allKeys
 	}
 	c.writes = c.writes || cmd.flags&(writes|barrier) != 0
+	t.describeOrder(c, args)
 	return ""
 }
 

@@ -49,6 +49,9 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		if spec.Access&onekey.Writes != 0 {
 			cmd.flags |= writes
 		}
+		if spec.IsAtomic() {
+			cmd.flags |= joinsKeys
+		}
 		table[name] = cmd
 	}
 	for _, cmd := range slices.Concat(scriptCommands(), watchCommands(), refusedWithGuardedKeys()) {
@@ -188,10 +191,17 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 
 // runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.
 func (t *session) runJobs() {
-	if len(t.jobs) > 0 {
+	switch {
+	case len(t.jobs) == 0:
+	case t.server.isUnordered(t.jobs[0].Database): // then all are, because any other call waits for the unordered ones, and they for it
+		if t.keyOrder == nil {
+			t.keyOrder = newKeyOrder(t.server.batches)
+		}
+		t.keyOrder.add(t.jobs)
+	default:
 		t.server.batches.Add(t.jobs...)
-		t.jobs = nil
 	}
+	t.jobs = nil
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the

@@ -44,6 +44,8 @@ type Options struct {
 	Logger      *slog.Logger
 	// LocalConditions lets database 0 take NX, XX and scripts, and sends all its writes to the first live owner of their key.
 	LocalConditions bool
+	// Unordered has the databases, from 1 to 15, in which a command waits only for earlier ones with a common key.
+	Unordered []uint8
 }
 
 // Server serves clients of Redis. It is safe for concurrent use.
@@ -53,6 +55,7 @@ type Server struct {
 
 	catalogue catalogue
 	refusals  refusal.Counts
+	waits     orderWaits
 	broker    *pubsub.Broker
 	batches   *batch.Runner
 	scripts   *script.Engine

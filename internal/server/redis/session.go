@@ -76,6 +76,9 @@ type input struct {
 	jobs    []*batch.Job   // for guarded keys, until the goroutine waits or the connection rests
 	hurried bool           // the connection has a read deadline, because a large command is arriving
 	silence silence
+	// delayed is true if a call since the last endBatch has waited for other keys. The calls behind it have then waited too.
+	delayed  bool
+	keyOrder *keyOrder // nil until the first job for a database of Options.Unordered
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
@@ -132,7 +135,7 @@ func (t *session) reply(line string) {
 func (t *session) enqueue(c *call) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.waitWhile(func() bool { return !t.closed && t.mustWait(c) })
+	t.awaitTurn(c)
 	if t.closed {
 		return false
 	}
@@ -145,29 +148,13 @@ func (t *session) enqueue(c *call) bool {
 	return true
 }
 
-// mustWait reports whether an earlier call must end before c. The caller holds t.mu.
-func (t *session) mustWait(c *call) bool {
-	if t.running == 0 || c.keys == 0 {
-		return false
-	}
-	for _, earlier := range t.queue[t.ready:] {
-		switch {
-		case earlier.done || earlier.keys == 0:
-		case c.conflicts(earlier):
-			return true
-		case c.database != 0: // the other running calls have the key of this one
-			return false
-		}
-	}
-	return false
-}
-
 // endBatch sends the replies to the commands that have arrived so far, as soon as they are complete.
 func (t *session) endBatch() {
 	if !t.fresh {
 		return
 	}
 	t.fresh = false
+	t.delayed = false
 	t.mu.Lock()
 	if n := len(t.queue); n > 0 {
 		t.queue[n-1].last = true

@@ -27,6 +27,7 @@ const (
 	queues                       // it can be part of a transaction
 	countsKeys                   // its second argument is the number of its keys, which follow
 	quick                        // it has no key, and never takes long
+	joinsKeys                    // it uses its guarded keys in one step, as a script does
 )
 
 // newTable returns the commands of database 0 by their names, with their handlers outside of transactions.

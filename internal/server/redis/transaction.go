@@ -21,7 +21,7 @@ const (
 
 func transactionCommands() []command {
 	return []command{
-		{"multi", 1, 0, 0, 0, 0, multi, "begins a transaction; in database 0 its commands must have the same key"},
+		{"multi", 1, quick, 0, 0, 0, multi, "begins a transaction; in database 0 its commands must have the same key"},
 		{"exec", 1, 0, 0, 0, 0, exec, "executes a transaction in one step"},
 		{"discard", 1, 0, 0, 0, 0, discard, "ends a transaction without executing it"},
 	}

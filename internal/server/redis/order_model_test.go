@@ -1,0 +1,282 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// faultyStore is a backend with guarded keys whose requests are delayed, lose and fail at random. A commit writes all its keys.
+type faultyStore struct {
+	*stepper
+	faultPercent int
+
+	mu      sync.Mutex
+	random  *rand.Rand
+	values  map[string]core.GuardedValue
+	held    map[uint64]map[string]core.GuardedValue // by attempt
+	writes  uint64
+	writeOf map[string]uint64 // for each word in a value, the number of the write that has stored it first
+}
+
+func newFaultyStore(b *stepper, seed uint64, faultPercent int) *faultyStore {
+	return &faultyStore{
+		stepper: b, faultPercent: faultPercent, random: rand.New(rand.NewPCG(seed, 1)),
+		values: map[string]core.GuardedValue{}, held: map[uint64]map[string]core.GuardedValue{}, writeOf: map[string]uint64{},
+	}
+}
+
+func (s *faultyStore) draw(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.random.IntN(n)
+}
+
+func (s *faultyStore) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	time.Sleep(time.Duration(1 + s.draw(int(5*time.Millisecond))))
+	if s.draw(100) >= s.faultPercent {
+		return s.execute(q, false)
+	}
+	switch s.draw(6) {
+	case 0:
+		return core.NotExecuted(core.CodeOverloaded)
+	case 1:
+		return core.NotExecuted(core.CodeNoMajority)
+	case 2:
+		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+	case 3:
+		s.execute(q, false)
+		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+	}
+	return s.execute(q, true)
+}
+
+// execute executes a request. If overtaken is set, another client first rewrites the key with the same value.
+func (s *faultyStore) execute(q *core.Request, overtaken bool) core.Result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key, step, write := q.Key.String(), q.Guarded.Step, q.Guarded.Write
+	if overtaken {
+		s.store(map[string]core.GuardedValue{key: s.values[key]})
+	}
+	stored := s.values[key]
+	switch {
+	case q.Op == core.OpGuardedGet, step.CleansUp():
+		return core.Result{Code: core.CodeOK, Outcome: core.NotWritten, Guarded: &stored}
+	case step == nil && !write.Holds(&stored), step != nil && step.Stamp != stored.Stamp:
+		return core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &stored}
+	case step == nil:
+		s.store(map[string]core.GuardedValue{key: write.Value})
+	case step.Writes:
+		if s.held[step.ID] == nil {
+			s.held[step.ID] = map[string]core.GuardedValue{}
+		}
+		s.held[step.ID][key] = write.Value
+	}
+	if step.Is(core.CommitStep) {
+		s.store(s.held[step.ID])
+	}
+	return core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: new(s.values[key])}
+}
+
+func (s *faultyStore) store(values map[string]core.GuardedValue) {
+	s.writes++
+	for key, v := range values {
+		v.Stamp = s.writes
+		if v.Exists() {
+			v.Version = s.writes
+		}
+		s.values[key] = v
+		for word := range strings.SplitAfterSeq(string(v.Data), ",") {
+			if word != "" && s.writeOf[word] == 0 {
+				s.writeOf[word] = s.writes
+			}
+		}
+	}
+}
+
+// play sends operations without awaiting replies, and returns all replies. After an operation it pauses with a chance in percent.
+func (s *faultyStore) play(operations []operation, pausePercent int) string {
+	s.server.Backend = s
+	s.ask("SELECT 1", "+OK")
+	go func() {
+		var unsent strings.Builder
+		for _, o := range operations {
+			unsent.WriteString(o.text())
+			if s.draw(100) < pausePercent {
+				_, _ = io.WriteString(s.conn, unsent.String()) // after an error, replies are missing
+				unsent.Reset()
+				time.Sleep(time.Duration(s.draw(int(10 * time.Millisecond))))
+			}
+		}
+		_, _ = io.WriteString(s.conn, unsent.String()+"QUIT\r\n")
+	}()
+	replies, err := io.ReadAll(s.replies)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.server.batches.Wait()
+	return string(replies)
+}
+
+// operation reads its keys with MGET, or appends a word of its own to each of them.
+type operation struct {
+	form string // MGET, APPEND, EVAL or MULTI
+	keys []string
+	word string
+}
+
+// randomOperations returns operations that often have the keys of the one before them.
+func randomOperations(seed uint64) (all []operation) {
+	random := rand.New(rand.NewPCG(seed, 2))
+	pool := []string{"a", "b", "c", "d", "e"}
+	count := 1
+	swap := func(i, j int) { pool[i], pool[j] = pool[j], pool[i] }
+	for i := range 32 {
+		if random.IntN(2) == 0 {
+			random.Shuffle(len(pool), swap)
+			count = 1 + random.IntN(3)
+		}
+		random.Shuffle(count, swap)
+		o := operation{[]string{"MGET", "APPEND", "EVAL", "MULTI"}[random.IntN(4)], append([]string{}, pool[:count]...), fmt.Sprint(i, ",")}
+		if o.form == "APPEND" {
+			o.keys = o.keys[:1]
+		}
+		all = append(all, o)
+	}
+	return all
+}
+
+func (o operation) text() string {
+	const script = "local r = {} for i, key in ipairs(KEYS) do r[i] = redis.call('append', key, ARGV[1]) end return r"
+	var appends strings.Builder
+	for _, key := range o.keys {
+		fmt.Fprintf(&appends, "APPEND %s %s\r\n", key, o.word)
+	}
+	switch o.form {
+	case "MGET":
+		return "MGET " + strings.Join(o.keys, " ") + "\r\n"
+	case "EVAL":
+		return fmt.Sprintf("EVAL %q %d %s %s\r\n", script, len(o.keys), strings.Join(o.keys, " "), o.word)
+	case "MULTI":
+		return "MULTI\r\n" + appends.String() + "EXEC\r\n"
+	}
+	return appends.String()
+}
+
+// applyTo executes the operation on the model, and returns its last reply.
+func (o operation) applyTo(model map[string]string) string {
+	var reply strings.Builder
+	if o.form != "APPEND" {
+		fmt.Fprintf(&reply, "*%d\r\n", len(o.keys))
+	}
+	for _, key := range o.keys {
+		switch {
+		case o.form != "MGET":
+			model[key] += o.word
+			fmt.Fprintf(&reply, ":%d\r\n", len(model[key]))
+		case model[key] == "":
+			reply.WriteString("$-1\r\n")
+		default:
+			fmt.Fprintf(&reply, "$%d\r\n%s\r\n", len(model[key]), model[key])
+		}
+	}
+	return reply.String()
+}
+
+// compare checks replies and values against a model that executes one operation after the other. It adds what it has met to seen.
+func (s *faultyStore) compare(operations []operation, replies string, seen map[string]int) {
+	model := map[string]string{}
+	latestWrite := uint64(0)
+	for _, o := range operations {
+		if o.form == "MULTI" {
+			replies = strings.TrimPrefix(replies, "+OK\r\n"+strings.Repeat("+QUEUED\r\n", len(o.keys)))
+		}
+		write := s.writeOf[o.word]
+		want, _, _ := strings.Cut(replies, "\n")
+		switch want += "\n"; {
+		case want[0] != '-':
+			want = o.applyTo(model)
+		case write == 0:
+			seen["a failure"]++
+		case strings.Contains(want, ifUnknown):
+			seen["a failure that took effect"]++
+			o.applyTo(model)
+		}
+		var matches bool
+		if replies, matches = strings.CutPrefix(replies, want); !matches {
+			s.t.Fatalf("%v gets %.60q; want %q, in %v", o, replies, want, operations)
+		}
+		switch {
+		case write == 0:
+		case write == latestWrite && len(o.keys) > 1:
+			seen["a shared write of several keys"]++
+		case write < latestWrite:
+			seen["overtaking"]++
+			if s.server.Unordered == nil {
+				s.t.Errorf("%v has overtaken an earlier write, in %v", o, operations)
+			}
+		}
+		latestWrite = max(latestWrite, write)
+	}
+	for _, o := range operations {
+		for _, key := range o.keys {
+			if got := string(s.values[key].Data); got != model[key] {
+				s.t.Fatalf("%s is %q; want %q, after %v", key, got, model[key], operations)
+			}
+		}
+	}
+}
+
+// The seed decides the operations. The faults also depend on the order in which goroutines run.
+func TestOrderAgainstModel(t *testing.T) {
+	const seeds = 150
+	for name, unordered := range map[string][]uint8{"ordered": nil, "unordered": {1}} {
+		seen := map[string]int{}
+		for seed := range uint64(seeds) {
+			t.Run(fmt.Sprint(name, "-seed-", seed), func(t *testing.T) {
+				withStepper(t, func(b *stepper) {
+					b.server.Unordered = unordered
+					store, operations := newFaultyStore(b, seed, int(seed%3)*10), randomOperations(seed)
+					store.compare(operations, store.play(operations, 25), seen)
+					seen["seeds"]++
+				})
+			})
+		}
+		wanted := []string{"a failure", "a failure that took effect", "a shared write of several keys"}
+		if unordered != nil {
+			wanted = append(wanted, "overtaking")
+		}
+		for _, event := range wanted {
+			if seen["seeds"] == seeds && seen[event] == 0 {
+				t.Errorf("%s: no seed had %s", name, event)
+			}
+		}
+		t.Log(name, seen)
+	}
+}
+
+func TestSameKeysShareOneWrite(t *testing.T) {
+	for _, unordered := range [][]uint8{nil, {1}} {
+		withStepper(t, func(b *stepper) {
+			b.server.Unordered = unordered
+			var operations []operation
+			for i := range 10 {
+				operations = append(operations,
+					operation{"EVAL", []string{"a", "b"}, fmt.Sprint(2*i, ",")}, operation{"MULTI", []string{"b", "a"}, fmt.Sprint(2*i+1, ",")})
+			}
+			store := newFaultyStore(b, 0, 0)
+			store.compare(operations, store.play(operations, 0), map[string]int{})
+			if store.writes != 1 {
+				b.t.Errorf("with the unordered databases %v there were %d writes; want 1", unordered, store.writes)
+			}
+		})
+	}
+}
