@@ -202,26 +202,33 @@ datacentres: ## measure two datacentres with a long link, and cut it under load:
 		-datacentres.defaults -datacentres.rate $(RATE) -datacentres.keys $(KEYS) -datacentres.measure $(MEASURE) -datacentres.cut $(CUT) -datacentres.counts $(COUNTS)
 
 .PHONY: sim
-sim: ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with a link of the laboratory
+sim: bug-overlay ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with a link of the laboratory
 	@$(if $(value LINK),$(LAB_REPLAY),$(GO) test ./internal/testkit/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v)
 
 .PHONY: sim-long
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true, with rows: ROWS=true
 	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
 
+# The flags for a build with the seeded bugs. A target that uses them depends on bug-overlay.
+WITH_BUGS := -tags simbugs -overlay $(ROOT)/bin/bugs/overlay.json
+
+.PHONY: bug-overlay
+bug-overlay: ## write the seeded bugs into bin/bugs, for go test -tags simbugs -overlay bin/bugs/overlay.json
+	@$(GO) run ./internal/testkit/bugedit/overlay bin/bugs
+
 .PHONY: sim-bugs
-sim-bugs: sim-rows ## check that tests catch each seeded bug
+sim-bugs: bug-overlay sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -vet=off -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/removal ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -vet=off $(WITH_BUGS) ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/removal ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 # The tests in the packages of the machines that play a scenario, with its rule and without it.
 SCENARIOS := Scenario|NeedTheir|RemovalOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell
 
 .PHONY: sim-rows
-sim-rows: ## run the scenarios and some simulated hours with rows as keys
+sim-rows: bug-overlay ## run the scenarios and some simulated hours with rows as keys
 	@echo "== rows as keys"
 	@$(GO) test -vet=off ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
-	@DYNAMO_ROWS=1 $(GO) test -vet=off -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator removal handoff node replica) -run '$(SCENARIOS)'
+	@DYNAMO_ROWS=1 $(GO) test -vet=off $(WITH_BUGS) $(addprefix ./internal/machine/,antientropy coordinator removal handoff node replica) -run '$(SCENARIOS)'
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

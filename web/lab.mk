@@ -7,7 +7,7 @@ LAB_BUILD   = cd web/lab && $(GO) run . -out $(ROOT)/dist/lab -commit $(LAB_COMM
 # `make sim LINK=…` runs LAB_REPLAY. The link may come from a stranger, so neither make nor the shell expands it.
 unexport LINK
 export LAB_LINK := $(value LINK)
-LAB_REPLAY = $(GO) run -tags simbugs ./internal/testkit/lab/replay -commit $(LAB_COMMIT) -- "$$LAB_LINK"
+LAB_REPLAY = $(GO) run $(WITH_BUGS) ./internal/testkit/lab/replay -commit $(LAB_COMMIT) -- "$$LAB_LINK"
 
 .PHONY: lab
 lab: ## build the laboratory into dist/lab, which any web server can serve
@@ -18,11 +18,11 @@ lab-serve: ## build the laboratory, serve it at LAB_ADDR and open it in a browse
 	@$(LAB_BUILD) -serve $(LAB_ADDR)
 
 .PHONY: lab-check
-lab-check: ## replay the laboratory's challenges without their rules, and test its page in Chromium
-	@$(GO) test -tags simbugs -vet=off ./internal/testkit/lab -run 'Rules?$$'
-	@cd web && $(GO) test -tags simbugs -vet=off -count=1 ./lab
+lab-check: bug-overlay ## replay the laboratory's challenges without their rules, and test its page in Chromium
+	@$(GO) test $(WITH_BUGS) -vet=off ./internal/testkit/lab -run 'Rules?$$'
+	@cd web && $(GO) test $(WITH_BUGS) -vet=off -count=1 ./lab
 	@cd web && GOOS=js GOARCH=wasm $(GO) vet -tags simbugs -trimpath ./lab/wasm
 
 .PHONY: lab-speed
-lab-speed: ## measure the laboratory's frames a second, with five nodes and 100 requests a second
-	@cd web && $(GO) test -tags simbugs -vet=off -count=1 -v ./lab -run '^TestSpeed$$' -lab.measure 30s
+lab-speed: bug-overlay ## measure the laboratory's frames a second, with five nodes and 100 requests a second
+	@cd web && $(GO) test $(WITH_BUGS) -vet=off -count=1 -v ./lab -run '^TestSpeed$$' -lab.measure 30s

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -26,7 +25,9 @@ func (m *Machine) compareGuard(e *core.Envelope, name ring.Name, out *core.Out) 
 	case order > 0 || name.IsZero():
 		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, GuardAhead: true})
 		return core.RefusedBehind
-	case order < 0 && !bug.On(bug.GuardedOldRounds):
+	case order < 0:
+		// The new owners may have copied already. They would never learn a value that the old owners decide
+		// without them, and a later read would miss it.
 		return core.RefusedStale
 	}
 	return 0
@@ -39,7 +40,10 @@ func (m *Machine) tenure(p ring.Partition, out *core.Out) (t tenure, votes bool)
 		return t, false
 	}
 	t, ok := m.records.tenure(p, out)
-	if ok && !g.Live[0].Owns(self, p) && t.since != g.Name.Number && !bug.On(bug.GuardedOldRecords) {
+	becomesOwner := ok && !g.Live[0].Owns(self, p)
+	if becomesOwner && t.since != g.Name.Number {
+		// A new tenure voids the records from an earlier time as owner. The other owners may have deleted and
+		// erased those keys since, and the old values would come back.
 		t = tenure{since: g.Name.Number}
 		m.records.putTenure(p, t, out)
 	}
@@ -72,6 +76,13 @@ func (v *vote) highest() core.Ballot {
 	return v.promised
 }
 
+// mayPromise reports whether all ballots of a round are higher than those that the owner has promised.
+func (v *vote) mayPromise(q *core.Prepare) bool {
+	// An equal ballot is not enough. A proposer that has restarted could use it for a second value, and a read could
+	// not tell which of the two was decided.
+	return q.First > v.highest()
+}
+
 // loadFor is load for a peer's request. It refuses the request if this node does not vote on it.
 func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key core.GuardedKey, out *core.Out) (v vote, votes bool) {
 	why := m.compareGuard(e, name, out)
@@ -98,7 +109,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		return
 	}
 	if q.Last != 0 {
-		if q.First <= v.highest() && (q.Last < v.highest() || !bug.On(bug.GuardedSameBallot)) {
+		if !v.mayPromise(q) {
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
 			return
 		}
@@ -109,9 +120,11 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		invariant.Require(q.Last > v.highest(), "an owner promises only higher ballots than before")
 		v.promised = q.Last
 		m.saveClock(now, out)
-		if batch := m.records.replace(q.Key, v.state, v.encode(), out); !bug.On(bug.GuardedVolatilePromise) {
-			v.batch = batch
-		}
+		promiseBatch := m.records.replace(q.Key, v.state, v.encode(), out)
+
+		// The answer waits until the promise is durable. After a power loss this owner would otherwise accept a
+		// lower ballot, and two writes with the same condition could both win.
+		v.batch = promiseBatch
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
 	answer := &core.Prepared{
@@ -140,24 +153,25 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		promised := v.highest()
 		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
 		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
-		if bug.On(bug.GuardedVolatileValue) {
-			batch = 0
-		}
+
+		// The answer waits for the batch. After a power loss only a minority might have the decided value otherwise,
+		// and a read of the others would miss it.
 		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
 	}
 }
 
-// store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
-// keeps its age.
+// store replaces the state in a record, and returns the batch that makes this durable.
 func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *core.Out) uint64 {
 	invariant.Check(m.view.Guard.Owns(m.disk(), m.view.Guard.At(s.Key.Position())), "only a disk that the guard names stores a state")
-	began, age, old, promised := headOf(s.State).began, s.Lived, r.state, r.promised
-	if began == headOf(r.state).began {
+	old := r.state
+	promised := r.promised
+	began := headOf(s.State).began
+	age := s.Lived
+	if began == headOf(old).began {
+		// Each round accepts the value again, even if its writes fail. If that reset the age, a lock for which other
+		// clients keep asking would never expire.
 		age = m.lived(now, r)
-	}
-	if bug.On(bug.GuardedAgeAnew) {
-		age = 0
 	}
 	*r = record{
 		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
@@ -174,13 +188,20 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 	if !votes || v.accepted != q.Ballot || q.Ballot == 0 {
 		return
 	}
-	if v.promised > v.tenure.floor && !bug.On(bug.GuardedErasePromise) {
-		v.tenure.floor = v.promised
-		m.records.putTenure(e.Partition, v.tenure, out)
-	}
+	m.keepPromise(e.Partition, &v, out)
 	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
 	m.records.put(q.Key.Data(), nil, out)
 	m.counters.Erased++
+}
+
+// keepPromise makes the promise of a record hold for all keys of its partition that have no record.
+func (m *Machine) keepPromise(p ring.Partition, v *vote, out *core.Out) {
+	// A round may still rely on the promise. If it were erased with the record, this owner would accept a lower
+	// ballot too, and both rounds would win.
+	if v.promised > v.tenure.floor {
+		v.tenure.floor = v.promised
+		m.records.putTenure(p, v.tenure, out)
+	}
 }
 
 // ageOf returns for how long this node has had the state of a record, at least.
@@ -255,11 +276,9 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	m.reply(now, e, answer, m.scannedBatch(), out)
 }
 
-// scannedBatch returns the batch that must be durable before the answer to a scan, or 0. The scan may have found votes that were
-// cast while it waited, and a list counts them.
+// scannedBatch returns the batch that must be durable before the answer to a scan, or 0.
 func (m *Machine) scannedBatch() uint64 {
-	if bug.On(bug.GuardedListVolatile) {
-		return 0
-	}
+	// The scan may have found votes that are not durable yet, and a list counts them. If a power loss undid such a
+	// vote, a key that the list has shown as deleted could return.
 	return m.records.pending()
 }

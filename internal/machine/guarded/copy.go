@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -31,14 +30,19 @@ type position struct {
 
 // restart begins to copy for another guard or disk.
 func (c *copier) restart(now core.Now, out *core.Out) {
-	m, g := c.m, c.m.view.Guard
+	m := c.m
+	g := m.view.Guard
 	c.pause(now, 0)
-	c.left, c.fails, c.target = nil, 0, core.GuardedReport{}
+	c.left = nil
+	c.fails = 0
+	c.target = core.GuardedReport{}
 	if !g.IsChanging() || m.disk().Instance == 0 {
 		return
 	}
 	for p := ring.Partition(m.config.Shard); int(p) < g.Partitions(); p += ring.Partition(m.config.Shards) {
-		if !g.Copies(m.disk(), p) || bug.On(bug.GuardedStayUncopied) && g.Live[0].Owns(m.disk(), p) {
+		// If N shrinks, the owners that stay copy too. Only owners that leave may have voted for the latest value,
+		// and it would be lost with them.
+		if !g.Copies(m.disk(), p) {
 			continue
 		}
 		t, votes := m.tenure(p, out)
@@ -50,7 +54,8 @@ func (c *copier) restart(now core.Now, out *core.Out) {
 			c.left = append(c.left, position{partition: p})
 		}
 	}
-	c.target, c.durable = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}, m.records.pending()
+	c.target = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}
+	c.durable = m.records.pending()
 }
 
 // report says for which guard and disk all copies are durable.
@@ -87,22 +92,30 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	c.settle(now, out)
 }
 
-// settle stores the page when enough old owners have answered. After an operator has accepted a loss, it is enough that all
-// of them have which are still members.
+// settle stores the page when enough old owners have answered.
 func (c *copier) settle(now core.Now, out *core.Out) {
-	old := c.guard.Live[0]
-	needed := old.Sources(c.partition)
-	if bug.On(bug.GuardedOneSource) {
-		needed = 1
-	}
-	silent := slices.ContainsFunc(c.voters, func(v voter) bool { return !hasVoted(&v) && c.m.isMember(v.node) })
 	switch own := c.find(c.m.config.Self); {
 	case own != nil && own.answer == awaited: // an owner that stays must check its own states too; see mayBeOutbid
-	case c.count(old, hasVoted) >= needed, c.guard.Forced && !silent:
+	case c.hasEnoughAnswers():
 		c.store(now, out)
 	case !c.has(awaited):
 		c.wake(now, out)
 	}
+}
+
+// hasEnoughAnswers reports whether the page has each decided value that can still be found.
+func (c *copier) hasEnoughAnswers() bool {
+	// A value was decided by M of the N old owners, so any N-M+1 include one that has it. Fewer could all have
+	// missed it, and the next owners would lose it. Removed owners still count towards N.
+	old := c.guard.Live[0]
+	needed := old.Sources(c.partition)
+	if c.count(old, hasVoted) >= needed {
+		return true
+	}
+
+	// After an operator has accepted a loss, it is enough that all old owners have answered which are still members.
+	memberIsSilent := slices.ContainsFunc(c.voters, func(v voter) bool { return !hasVoted(&v) && c.m.isMember(v.node) })
+	return c.guard.Forced && !memberIsSilent
 }
 
 // hasSources reports whether enough old owners of a partition may still have their disks.
@@ -117,13 +130,17 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	invariant.Require(c.through.IsZero() || c.through.Compare(c.left[0].after) > 0, "the cursor of a copy never moves back")
 	old := c.guard.Live[0]
 	invariant.Require(c.guard.Forced || c.count(old, hasVoted) >= old.Sources(c.partition), "a page is copied from N-M+1 old owners, unless an operator has accepted a loss")
-	m, bytes := c.m, admission.MessageCost
+	m := c.m
+	bytes := admission.MessageCost
 	for _, s := range c.merged() {
 		v, votes := m.load(s.Key, out)
 		unconfirmed := c.mayBeOutbid(s)
 		isStored := s.Ballot == v.accepted
+
+		// This node's promise is no reason to refuse a copy. The round that has asked for it may never finish, and
+		// a majority of the next owners could then lack a decided value.
 		isNeeded := s.Ballot > v.accepted || isStored && unconfirmed
-		if votes && (!isNeeded || s.Ballot < v.promised && bug.On(bug.GuardedCopyRefused)) {
+		if votes && !isNeeded {
 			continue
 		}
 		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return isStored }) {
@@ -141,7 +158,9 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	}
 	m.end(&c.ticket)
 	m.pool.Charge(now.Mono, &c.slot, bytes)
-	c.left[0].after, c.fails, c.states = c.through, 0, nil
+	c.left[0].after = c.through
+	c.fails = 0
+	c.states = nil
 	if t, votes := m.tenure(c.partition, out); votes && c.through.IsZero() {
 		t.copied = c.guard.Name.Digest
 		m.records.putTenure(c.partition, t, out)
@@ -157,9 +176,8 @@ func (c *copier) store(now core.Now, out *core.Out) {
 
 // mayBeOutbid reports whether an old owner that has not answered may have accepted a higher ballot, whose round has missed a state.
 func (c *copier) mayBeOutbid(s core.AcceptedState) bool {
-	if bug.On(bug.GuardedCopyDecides) {
-		return false
-	}
+	// The copy of such a state must not count as a vote. If A alone has accepted a delete, and C alone has kept the
+	// value with a higher ballot, a read of A and the new owner would show the delete, and a read with C the value.
 	old := c.guard.Live[0]
 	confirmations := c.count(old, func(v *voter) bool { return c.confirms(v, s) })
 	return s.Ballot != 0 && confirmations < old.Sources(c.partition)

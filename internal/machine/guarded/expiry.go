@@ -1,7 +1,6 @@
 package guarded
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -21,12 +20,12 @@ func (r *request) beginExpiry() {
 // writeAgain makes the request write a value again, with the expiry that its client wants.
 func (r *request) writeAgain(v *core.GuardedValue) {
 	wanted := &r.Guarded.Write.Value
+
+	// The write needs the version that was read. Another client may have written since, and the old data would
+	// otherwise replace that client's value.
 	w := core.GuardedWrite{
 		If: core.IfVersion, Version: v.Version, Losses: uint32(r.try),
 		Value: core.GuardedValue{Type: v.Type, Data: v.Data, Expires: wanted.Expires, TTL: wanted.TTL},
-	}
-	if v.Version != 0 && bug.On(bug.GuardedExpiryOverwrites) {
-		w.If = core.IfExists
 	}
 	r.Guarded = &core.Guarded{Database: r.Guarded.Database, Write: w}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -53,16 +52,21 @@ func (r *rounds) reportsExpiry(v voter) bool {
 	return r.next.began != 0 && hasVoted(&v) && v.began == r.next.began && exceedsTTL(r.next.value.TTL, v.lived)
 }
 
-// agreesOnExpiry reports whether the answers prove that the value has expired. A voter that lacks it would take the others' age.
+// agreesOnExpiry reports whether the answers prove that the value has expired.
 func (r *rounds) agreesOnExpiry(now core.Now) bool {
-	if r.next.hold != nil && !bug.On(bug.HeldValueExpires) {
+	if r.next.hold != nil {
+		// A transaction has read the value, and may still commit a change of it. If the value expired meanwhile, it
+		// would come back without its TTL.
 		return false
 	}
 	if r.next.began == 0 {
 		return isExpired(&r.next.value, 0, now.Wall)
 	}
+
+	// One owner's age is not enough. The others may have been down, and have told a client that more time is left:
+	// its lock would expire early. A voter that lacks the value agrees, because it would take the others' age.
 	agrees := func(v *voter) bool { return r.reportsExpiry(*v) || hasVoted(v) && v.began != r.next.began }
-	return slices.ContainsFunc(r.voters, r.reportsExpiry) && (r.majority(agrees) || bug.On(bug.GuardedOneAge))
+	return slices.ContainsFunc(r.voters, r.reportsExpiry) && r.majority(agrees)
 }
 
 // mayExpire reports whether the voters disagree about the age of the value, and a further answer can decide.

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -125,9 +124,6 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 // needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
 // that only looks deleted or expired, and its value could return.
 func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *core.GuardedValue) bool {
-	if bug.On(bug.GuardedListUndecided) {
-		return false
-	}
 	if needsWallClock(v) && l.m.clockCode(now) != core.CodeOK { // this node cannot tell whether the value has expired
 		return true
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -109,10 +108,9 @@ func (p *poll) count(g *decision.Group, counts func(*voter) bool) int {
 
 // majority reports whether more than half of the owners in each live group count.
 func (p *poll) majority(counts func(*voter) bool) bool {
+	// While the owners change, the new ones may have copied the key already. If the old group decided a value alone,
+	// it would be lost when the new group takes over.
 	live := p.guard.Live
-	if bug.On(bug.GuardedOneGroup) {
-		live = live[:1]
-	}
 	return !slices.ContainsFunc(live, func(g *decision.Group) bool { return p.count(g, counts) < g.Majority(p.partition) })
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -33,23 +32,45 @@ func (m *Machine) endHold(now core.Now, key core.GuardedKey, h *hold, out *core.
 	})
 }
 
-// endReceipt ends the holds that a receipt in this node's record names, and drops it. It first asks all owners for the receipt,
-// because this node may be the only one that has accepted the commit.
+// endReceipt finishes a transaction that committed on key, but whose
+// coordinator did not clean up. The order matters:
+//
+//  1. Confirm the commit with a majority. This node may be the only owner that
+//     accepted it, and then the transaction can still abort.
+//  2. Install the new value in each held key.
+//  3. Drop the receipt.
 func (m *Machine) endReceipt(now core.Now, key core.GuardedKey, r receipt, out *core.Out, done onAnswer) {
-	var next onAnswer
-	next = func(now core.Now, a *core.Proposed, out *core.Out) {
-		switch {
-		case a.Code != core.CodeOK && !bug.On(bug.ReceiptUndecided):
-			done(now, a, out)
-		case len(r.held) == 0:
-			m.request(now, key, &core.GuardedStep{Kind: core.DropReceiptStep, ID: r.id}, out, done)
-		default:
-			held := core.NewGuardedKey(key.Database(), r.held[0])
-			r.held = r.held[1:]
-			m.request(now, held, &core.GuardedStep{Kind: core.InstallStep, ID: r.id}, out, next)
-		}
+	confirm := &core.GuardedStep{Kind: core.DecideStep, ID: r.id, Stamp: noStamp}
+	m.request(now, key, confirm, out, onSuccess(done, func(now core.Now, out *core.Out) {
+		m.installHolds(now, key, r, out, done)
+	}))
+}
+
+// installHolds installs the values of r.held in turn, and then drops the receipt.
+func (m *Machine) installHolds(now core.Now, key core.GuardedKey, r receipt, out *core.Out, done onAnswer) {
+	if len(r.held) == 0 {
+		// The receipt is the only proof of the commit, so it must go last. A
+		// hold that outlived it would be rolled back, leaving half a transaction.
+		m.request(now, key, &core.GuardedStep{Kind: core.DropReceiptStep, ID: r.id}, out, done)
+		return
 	}
-	m.request(now, key, &core.GuardedStep{Kind: core.DecideStep, ID: r.id, Stamp: noStamp}, out, next)
+	first := core.NewGuardedKey(key.Database(), r.held[0])
+	install := &core.GuardedStep{Kind: core.InstallStep, ID: r.id}
+	m.request(now, first, install, out, onSuccess(done, func(now core.Now, out *core.Out) {
+		m.installHolds(now, key, receipt{id: r.id, held: r.held[1:]}, out, done)
+	}))
+}
+
+// onSuccess returns a callback that runs next if the step has succeeded, and
+// otherwise passes the answer to failed. Stopping is safe: steps can be repeated.
+func onSuccess(failed onAnswer, next func(core.Now, *core.Out)) onAnswer {
+	return func(now core.Now, a *core.Proposed, out *core.Out) {
+		if a.Code == core.CodeOK {
+			next(now, out)
+			return
+		}
+		failed(now, a, out)
+	}
 }
 
 // ownRequest is a read, or a step that cleans up, which the machine sends without a client. The key may belong to another shard, so

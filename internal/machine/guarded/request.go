@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -279,9 +278,12 @@ func (r *request) pause(now core.Now, out *core.Out) {
 
 // fail ends the request with its refusal, when no node may begin it any more.
 func (r *request) fail(now core.Now, out *core.Out) {
-	r.failed, r.asked = true, r.asked[:0]
+	r.failed = true
+	r.asked = r.asked[:0]
 	for _, w := range r.unanswered {
-		if w.until > now.Mono && !bug.On(bug.GuardedAnswerEarly) {
+		if w.until > now.Mono {
+			// The write may still arrive within its limit. If the client got the error and wrote again, the first
+			// write could undo the second.
 			r.m.wakeAt(&r.ticket, w.until)
 			return
 		}

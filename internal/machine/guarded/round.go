@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -78,7 +77,7 @@ const (
 	accepting
 )
 
-// proposeFor takes the proposal of a peer. Its limit is on the clock of this process, so a delay in the network counts.
+// proposeFor takes the proposal of a peer.
 func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, out *core.Out) {
 	if l := m.view.ReadLayout(); l == nil || l.At(q.Key.Position()) != e.Partition {
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
@@ -89,7 +88,9 @@ func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, ou
 	case q.BeginBy == 0:
 	case q.Start != m.config.Start:
 		p.deadline = 0
-	case !bug.On(bug.GuardedLateWrite):
+	default:
+		// The limit is on the clock of this process, so a delay in the network counts. A write that a cut has held
+		// back could otherwise run after its client's error, and undo that client's next write.
 		p.deadline = min(p.deadline, q.BeginBy)
 	}
 	m.forPeers++
@@ -141,9 +142,16 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
 
 // dropTTL lets the value of a write expire by wall clocks, as long as members may run a release that knows no ages.
 func (m *Machine) dropTTL(p *proposal) {
-	if p.isPlainWrite() && p.Write.Value.TTL != 0 && (m.view.Agreed < core.FormatAges || bug.On(bug.GuardedWallTTL)) {
-		message, write := *p.Propose, *p.Write
-		write.Value.TTL, message.Write, p.Propose = 0, &write, &message
+	if m.view.Agreed >= core.FormatAges {
+		// The value expires by its age. By wall clocks, a node that is 9 s ahead would end a lock of 8 s at once.
+		return
+	}
+	if p.isPlainWrite() && p.Write.Value.TTL != 0 {
+		write := *p.Write
+		write.Value.TTL = 0
+		message := *p.Propose
+		message.Write = &write
+		p.Propose = &message
 	}
 }
 
@@ -216,18 +224,18 @@ func (r *rounds) cleans(own *vote) bool {
 }
 
 // notePromise remembers why an owner has refused a round, so that the next ones begin above. A round that wins with the
-// others is not repeated, and this owner would otherwise miss all later ones too.
+// others is not repeated, and this owner would otherwise miss all later ones too: it would get no write of the key, and the
+// record could never be erased.
 func (m *Machine) notePromise(p ring.Partition, promised core.Ballot) {
-	if g := m.view.Guard; g != nil && int(p) < g.Partitions() && promised.Guard() == g.Name.Number && !bug.On(bug.GuardedForgetPromise) {
+	if g := m.view.Guard; g != nil && int(p) < g.Partitions() && promised.Guard() == g.Name.Number {
 		m.promises[p] = max(m.promises[p], promised)
 	}
 }
 
 // firstBallot returns the lowest ballot of the present guard.
 func (m *Machine) firstBallot() core.Ballot {
-	if bug.On(bug.GuardedLowBallot) {
-		return core.FirstBallot(1)
-	}
+	// New owners know nothing of the old owners' promises, so each guard has higher ballots than the earlier ones.
+	// A value that one owner has accepted earlier could otherwise outrank a value that was decided later.
 	return core.FirstBallot(m.view.Guard.Name.Number)
 }
 
@@ -329,17 +337,22 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 func (r *rounds) endRead(now core.Now, out *core.Out) {
 	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
 	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
-	switch {
-	case !r.majority(agrees) && !bug.On(bug.GuardedReadUndecided):
+	if !r.majority(agrees) {
+		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
+		// the older state again.
 		r.begin(now, false, out)
-	case !r.decode(now, out):
-	case !r.agreesOnExpiry(now):
-		r.succeed(now, new(r.result(now)), out)
-	case bug.On(bug.GuardedEndUnstored):
-		r.succeed(now, new(core.GuardedValue), out)
-	default:
-		r.begin(now, false, out)
+		return
 	}
+	if !r.decode(now, out) {
+		return
+	}
+	if r.agreesOnExpiry(now) {
+		// An expiry is decided like a write. A node with a slower clock could otherwise show the value after this
+		// read has shown it as expired.
+		r.begin(now, false, out)
+		return
+	}
+	r.succeed(now, new(r.result(now)), out)
 }
 
 // decode takes the state that was found as the next one. It ends all proposals if this node cannot judge it.
@@ -348,7 +361,8 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 	code := core.CodeOK
 	if r.next, err = decodeState(r.found.State); err != nil {
 		code = core.CodeUnsupported
-	} else if r.next.needsWallClock() && !bug.On(bug.GuardedWrongClock) {
+	} else if r.next.needsWallClock() {
+		// The value expires at a point in time. A node whose clock is ahead would end a lock that is still held.
 		code = r.m.clockCode(now)
 	}
 	r.next.deriveStamp(r.found.Accepted)

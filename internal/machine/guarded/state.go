@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -121,7 +120,8 @@ func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Cod
 	case m.Serial < from.open:
 		return core.CodeTimeout, 0
 	}
-	if i := slices.IndexFunc(from.outcomes, func(o outcome) bool { return o.serial == m.Serial }); i >= 0 && !bug.On(bug.GuardedRepeat) {
+	if i := slices.IndexFunc(from.outcomes, func(o outcome) bool { return o.serial == m.Serial }); i >= 0 {
+		// This is a repeat. A second execution could create a key again that another client has seen and deleted.
 		return from.outcomes[i].result()
 	}
 	if s.size() >= maxOutcomes {
@@ -133,10 +133,12 @@ func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Cod
 	done := outcome{serial: m.Serial}
 	if s.tryWrite(m, next) {
 		done.version = next
-	} else if bug.On(bug.GuardedLossUnstored) {
-		return done.result()
 	}
-	from.keep, from.outcomes = keepOutcomes, append(from.outcomes, done)
+
+	// A failed condition is an outcome too. A late copy of the write could otherwise succeed after the key has
+	// changed, although its client was told that it has failed.
+	from.keep = keepOutcomes
+	from.outcomes = append(from.outcomes, done)
 	return done.result()
 }
 

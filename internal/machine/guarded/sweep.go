@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -197,8 +196,12 @@ func (e *erasure) deliver(now core.Now, from *core.Envelope, out *core.Out) {
 	}
 }
 
+// settle tells the owners to erase the record, when all of them have accepted the empty state.
 func (e *erasure) settle(now core.Now, out *core.Out) {
-	if e.count(e.guard.Live[0], hasVoted) < len(e.voters) && !bug.On(bug.GuardedEraseEarly) {
+	allAccepted := e.count(e.guard.Live[0], hasVoted) >= len(e.voters)
+	if !allAccepted {
+		// A majority is not enough. An owner that has missed the delete would have the only record, and bring the
+		// value back.
 		return
 	}
 	for _, v := range e.voters {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -42,12 +41,12 @@ func (s *state) hasTransactions() bool { return s.hold != nil || len(s.receipts)
 // change the stamp even if their proposer has not heard yet that the members have agreed on transactions.
 func (s *state) deriveStamp(accepted core.Ballot) {
 	switch {
-	case !s.value.Exists() && bug.On(bug.MissingWithoutStamp):
-		s.stamp = 0
 	case s.stamp != 0:
 	case s.value.Exists():
 		s.stamp = s.value.Version
 	case !s.isEmpty():
+		// A deleted key has a stamp too. A transaction would otherwise not notice that the key was written and deleted
+		// between its two reads, and could miss a value that moves between two keys.
 		s.stamp = uint64(accepted)
 	}
 }
@@ -118,13 +117,17 @@ func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
 	return core.CodeOK
 }
 
-// abort makes sure that a commit which expects a stamp fails. Only the stamp 0 can return, when the record is erased.
+// abort makes sure that a commit which expects a stamp fails.
 func (s *state) abort(expected, next uint64) {
-	if s.stamp != expected || bug.On(bug.AbortKeepsStamp) {
+	if s.stamp != expected {
 		return
 	}
+
+	// The caller goes on to end a hold without its new value. If a late commit still succeeded, only a part of the
+	// transaction would take effect.
 	s.stamp = next
-	if expected == 0 && !bug.On(bug.AbortErased) {
+	if expected == 0 {
+		// An erased record has the stamp 0 again, so the record stays for as long as the commit can arrive.
 		s.aborted = keepOutcomes
 	}
 }

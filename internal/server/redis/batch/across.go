@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -112,7 +111,9 @@ func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
 	results = results[:len(q.sent)]
 	failure, failed := firstFailure(results)
 	if a.phase >= installing {
-		if a.phase == installing && (!failed || bug.On(bug.ReceiptDroppedEarly)) {
+		// The receipt is the only proof of the commit, so it stays unless all holds have certainly ended. A reader of
+		// a remaining hold would find no receipt, and drop that key's new value.
+		if a.phase == installing && !failed {
 			q.dropReceipt = a.request(a.last(), core.GuardedStep{Kind: core.DropReceiptStep})
 		}
 		q.attempt = nil
@@ -185,9 +186,8 @@ func (q *Across) lose(now core.Now) {
 func (q *Across) giveUp(now core.Now, r core.Result) time.Duration {
 	a := q.attempt
 	if a.phase == committing && r.Outcome == core.Unknown {
-		if q.attempt = nil; bug.On(bug.RerunAfterUnknown) {
-			return 0
-		}
+		// The jobs fail and do not run again. If the commit has succeeded, a second run would apply them twice.
+		q.attempt = nil
 		return q.fail(now, a.jobs, r)
 	}
 	q.endAttempt(releasing)

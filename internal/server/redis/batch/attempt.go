@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -113,9 +112,9 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 			s.Losses = a.losses
 		}
 	case holding:
-		if a.writes(i) || !bug.On(bug.ReadKeysNotHeld) {
-			s = core.GuardedStep{Kind: core.HoldStep, Stamp: a.read[i].Stamp, Writes: a.writes(i), Last: a.keys[a.last()], LastStamp: a.read[a.last()].Stamp}
-		}
+		// A key that was only read is held too, so that it cannot change before the commit. Otherwise a client could
+		// delete x, see that y is missing, and then see a transaction copy x to y.
+		s = core.GuardedStep{Kind: core.HoldStep, Stamp: a.read[i].Stamp, Writes: a.writes(i), Last: a.keys[a.last()], LastStamp: a.read[a.last()].Stamp}
 	case committing:
 		s = core.GuardedStep{Kind: core.CommitStep, Stamp: a.read[i].Stamp, Writes: a.writes(i)}
 		for _, held := range a.held {
@@ -139,10 +138,13 @@ func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 	}
 	if s.Writes {
 		v := withNewTime(a.read[i], a.values[i].GuardedValue)
-		v.Left, v.Stamp = 0, 0
+		v.Left = 0
+		v.Stamp = 0
 		q.Guarded.Write.Value = v
 	}
-	if !s.CleansUp() && !bug.On(bug.CommitAnyTime) {
+	if !s.CleansUp() {
+		// The owners remember an abort only for some minutes. A process that has stood still for longer could commit
+		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
 	}
 	return q
@@ -151,7 +153,7 @@ func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 // noteHolds notes which keys may have a hold after the requests of the present phase.
 func (a *attempt) noteHolds(results []core.Result) {
 	for n, i := range a.targets() {
-		if a.phase == holding && (results[n].Outcome != core.NotWritten || bug.On(bug.ReadKeysNotHeld)) {
+		if a.phase == holding && results[n].Outcome != core.NotWritten {
 			a.held = append(a.held, i)
 		}
 	}

@@ -1,0 +1,5 @@
+package bugedit
+
+func backgroundEdits() packageEdits {
+	return packageEdits{}
+}

@@ -1,0 +1,5 @@
+package bugedit
+
+func coordinatorEdits() packageEdits {
+	return packageEdits{}
+}

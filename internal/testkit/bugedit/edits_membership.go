@@ -1,0 +1,5 @@
+package bugedit
+
+func membershipEdits() packageEdits {
+	return packageEdits{}
+}

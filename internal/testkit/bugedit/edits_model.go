@@ -1,0 +1,5 @@
+package bugedit
+
+func modelEdits() packageEdits {
+	return packageEdits{}
+}

@@ -1,0 +1,5 @@
+package bugedit
+
+func nodeEdits() packageEdits {
+	return packageEdits{}
+}

@@ -1,0 +1,5 @@
+package bugedit
+
+func replicaEdits() packageEdits {
+	return packageEdits{}
+}
