@@ -159,7 +159,10 @@ type Config struct {
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).
 	RedisConditions string
-	// Databases.
+	// Databases of Redis in which a command waits only for the earlier commands of its
+	// connection that have a common key: numbers or ranges between 1 and 15, such as 1 or 2-15
+	// or 1,4-6; for caches and rate limiters; an unlock can then overtake a write whose reply
+	// the client has not awaited.
 	RedisUnordered string
 
 	// Protocol for messages to peers: tcp, grpc or http; tcp is the fastest, http sends JSON and

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // faultyStore is a backend with guarded keys whose requests are delayed, lose and fail at random. A commit writes all its keys.
@@ -237,7 +238,7 @@ func (s *faultyStore) compare(operations []operation, replies string, seen map[s
 
 // The seed decides the operations. The faults also depend on the order in which goroutines run.
 func TestOrderAgainstModel(t *testing.T) {
-	const seeds = 150
+	seeds := long.Or(600, 60)
 	for name, unordered := range map[string][]uint8{"ordered": nil, "unordered": {1}} {
 		seen := map[string]int{}
 		for seed := range uint64(seeds) {
