@@ -9,7 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 )
 
-// BenchmarkCommands measures SET and GET at a node in memory, over TCP. An operation is one round trip.
+// BenchmarkCommands measures common commands at a node in memory, over TCP. An operation is one round trip.
 func BenchmarkCommands(b *testing.B) {
 	n := startNode(b, func(c *dynamo.Config) { c.RequestTimeout = dynamo.DefaultConfig().RequestTimeout })
 	conn, err := (&net.Dialer{}).DialContext(b.Context(), "tcp", n.Addr())
@@ -22,6 +22,13 @@ func BenchmarkCommands(b *testing.B) {
 		{"set", encode("SET", "k", value), "+OK\r\n"},
 		{"get", encode("GET", "k"), "$100\r\n" + value + "\r\n"},
 		{"16-gets", strings.Repeat(encode("GET", "k"), 16), strings.Repeat("$100\r\n"+value+"\r\n", 16)},
+		{"set-ex", encode("SET", "k", value, "EX", "100"), "+OK\r\n"},
+		{"expire", encode("EXPIRE", "k", "100"), ":1\r\n"},
+		{"incrby", encode("INCRBY", "n", "0"), ":0\r\n"},
+		{"hmset", encode("HMSET", "h", "f", value), "+OK\r\n"},
+		{"transaction", "MULTI\r\nINCRBY n 0\r\nEXPIRE n 100\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:1\r\n"},
+		{"guarded-set", "SELECT 1\r\nSET k v EX 100\r\n", "+OK\r\n+OK\r\n"},
+		{"guarded-incrby", "SELECT 1\r\nINCRBY n 0\r\n", "+OK\r\n:0\r\n"},
 	} {
 		b.Run(test.name, func(b *testing.B) {
 			commands, replies := []byte(test.commands), make([]byte, len(test.replies))

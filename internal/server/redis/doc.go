@@ -16,7 +16,8 @@
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       the commands of database 0, with a handler for each
 //	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
-//	strings.go …   the other handlers, one file for each group
+//	writing.go     starts the writes that package syntax has parsed
+//	strings.go …   the requests of these writes, one file for each group
 //	guarded.go     the table of the databases 1 to 15, whose commands are in package onekey and run in package batch
 //	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
@@ -25,9 +26,9 @@
 //	unsupported.go counts refused commands, with the reasons of package refusal
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //
-// A new command that only reads needs an entry in onekey.Readers. Any other needs a line in the table and a handler. The
-// handler checks the arguments, starts requests with call.get, call.write and their like, and sets call.reply, which
-// writes the reply when all requests have ended.
+// A new command that only reads needs an entry in onekey.Readers, and one that changes a key an entry in syntax.Writers.
+// Any other needs a line in the table and a handler. The handler checks the arguments, starts requests with call.get and its
+// like, and sets call.reply, which writes the reply when all requests have ended.
 //
 // The package reads the protocol itself. The usual library, tidwall/redcon, has no limit for the size of a command,
 // and its parser panics on a negative length such as $-2.

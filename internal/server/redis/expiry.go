@@ -8,16 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func expiryCommands() []command {
-	return []command{
-		{"expire", -3, writes, 1, 1, 1, expire(syntax.Seconds), "sets when a value expires"},
-		{"pexpire", -3, writes, 1, 1, 1, expire(syntax.Milliseconds), "sets when a value expires"},
-		{"expireat", -3, writes, 1, 1, 1, expire(syntax.UnixSeconds), "sets when a value expires"},
-		{"pexpireat", -3, writes, 1, 1, 1, expire(syntax.UnixMilliseconds), "sets when a value expires"},
-		{"persist", 2, writes, 1, 1, 1, persist, "keeps a value for ever"},
-	}
-}
-
 // removeAt deletes the key because an expiry is past. It is for then. A node with a wrong clock refuses that.
 func (r *request) removeAt(e syntax.Expiry, previous bool) {
 	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous, ByClock: e.At != syntax.Past}})
@@ -40,43 +30,32 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 }
 
 // expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later expiry counts.
-func expire(u syntax.Unit) func(*call, [][]byte) {
-	return func(c *call, args [][]byte) {
-		only, line := syntax.ParseConditions(args[3:])
-		if line != "" {
-			c.fail(line)
-			return
-		}
-		e, line := syntax.ParseAnyExpiry(args[2], u, c.command.name, now())
-		if line != "" {
-			c.fail(line)
-			return
-		}
-		previous, unconditional := c.session.server.returnsPrevious(), len(args) == 3
-		if previous && unconditional && !e.IsPast(now()) {
-			c.extend(e.At)
-			return
-		}
-		c.read(func(r *request) {
-			switch {
-			case r.typ() == types.None:
-				if e.IsPast(now()) && unconditional && expiry.HasContent(r.result.Set, false) {
-					r.removeAt(e, false)
-				}
-			case !only.Allow(types.ExpiryOf(r.result.Set, now()), e.At):
-			case !e.IsPast(now()):
-				r.then = func(r *request) { r.found = r.result.Number > 0 }
-				r.setExpiry(e.At, false)
-			case previous:
-				r.then = func(r *request) { r.found = r.typ() != types.None }
-				r.removeAt(e, true)
-			default:
-				r.found = true
+func (c *call) expire(e syntax.Expiry, only types.Condition) {
+	previous := c.session.server.returnsPrevious()
+	unconditional := only == 0
+	if previous && unconditional && !e.IsPast(now()) {
+		c.extend(e.At)
+		return
+	}
+	c.read(func(r *request) {
+		switch {
+		case r.typ() == types.None:
+			if e.IsPast(now()) && unconditional && expiry.HasContent(r.result.Set, false) {
 				r.removeAt(e, false)
 			}
-		})
-		c.reply = replyFound
-	}
+		case !only.Allow(types.ExpiryOf(r.result.Set, now()), e.At):
+		case !e.IsPast(now()):
+			r.then = func(r *request) { r.found = r.result.Number > 0 }
+			r.setExpiry(e.At, false)
+		case previous:
+			r.then = func(r *request) { r.found = r.typ() != types.None }
+			r.removeAt(e, true)
+		default:
+			r.found = true
+			r.removeAt(e, false)
+		}
+	})
+	c.reply = replyFound
 }
 
 // extend starts to set an expiry that depends on nothing. The coordinator's read finds out whether the key exists.
@@ -88,7 +67,7 @@ func (c *call) extend(at int64) {
 }
 
 // persist replies 1 if the key still had an expiry when it was changed. Another client may have removed it since the read.
-func persist(c *call, _ [][]byte) {
+func (c *call) persist() {
 	hasExpiry := func(r *request) bool { return types.ExpiryOf(r.result.Set, now()) != 0 }
 	c.read(func(r *request) {
 		if hasExpiry(r) {
@@ -101,13 +80,8 @@ func persist(c *call, _ [][]byte) {
 
 func replyFound(c *call, w *writer) { w.truth(c.first.found) }
 
-// getex reports an invalid time only if the key is a string, as Redis does.
-func getex(c *call, args [][]byte) {
-	e, line := syntax.ParseGetEx(args[2:], now())
-	if line == syntax.ErrSyntax {
-		c.fail(line)
-		return
-	}
+// getAndExpire executes GETEX. line is the error for its time, or empty.
+func (c *call) getAndExpire(e syntax.Expiry, line string) {
 	var before *version.Version
 	changed := func(r *request) { // another client may have replaced or deleted the value since the read
 		if r.Op == core.OpDelete || r.result.Number == 0 || r.hasPrevious() {

@@ -21,7 +21,6 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	table := newTable()
 	about := map[string]string{ // of the commands that differ from database 0
 		"set":           "replaces a value; with NX, XX, EX, PX, EXAT, PXAT, KEEPTTL and GET",
-		"setnx":         "SET with NX",
 		"msetnx":        "sets several values if none of the keys exists",
 		"rename":        "moves a value to another key in one step",
 		"renamenx":      "RENAME unless the new key exists",
@@ -29,10 +28,14 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"setrange":      "replaces a part of a value",
 		"incrbyfloat":   "adds a fraction to a number",
 		"hincrbyfloat":  "adds a fraction to the number in a field",
-		"hsetnx":        "sets a field unless it exists",
 		"spop":          "removes members of a set at random",
 		"srandmember":   "members of a set at random",
 		"guard.version": "the value of a key and its version, which is a fencing token",
+	}
+	for _, writer := range syntax.Writers() {
+		if about[writer.Name] == "" {
+			about[writer.Name] = writer.About
+		}
 	}
 	maps.Copy(about, sortedSetCommands())
 	for name, spec := range specs {
@@ -96,6 +99,15 @@ func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
 // showsPrevious reports whether SET has the option GET.
 func showsPrevious(args [][]byte) bool {
 	return slices.ContainsFunc(args[3:], func(arg []byte) bool { return syntax.Is(arg, "get") })
+}
+
+// cloneAll copies arguments that are needed after the handler has returned.
+func cloneAll(args [][]byte) [][]byte {
+	out := make([][]byte, len(args))
+	for i := range args {
+		out[i] = append([]byte{}, args[i]...)
+	}
+	return out
 }
 
 // sizeOf returns the memory of a command with these arguments, in bytes.

@@ -8,17 +8,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-func keyCommands() []command {
-	return []command{
-		{"del", -2, writes, 1, -1, 1, del, "deletes keys"},
-		{"unlink", -2, writes, 1, -1, 1, del, "DEL"},
-		{"rename", 3, reads | writes, 1, 2, 1, rename, "copies a key to another one, and then deletes it"},
-	}
-}
-
-// del deletes the keys that it finds, also expired ones, and counts those that existed. While a write cannot return what it has
+// deleteEach deletes the keys that it finds, also expired ones, and counts those that existed. While a write cannot return what it has
 // replaced, it reads each key first.
-func del(c *call, args [][]byte) {
+func (c *call) deleteEach(args [][]byte) {
 	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
 	removeFound := func(r *request) {

@@ -34,8 +34,8 @@ const (
 func newTable() map[string]*command {
 	table := map[string]*command{}
 	for _, cmd := range slices.Concat(
-		connectionCommands(), waitCommands(), infoCommands(), stringCommands(), counterCommands(), setCommands(), hashCommands(),
-		keyCommands(), expiryCommands(), listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
+		connectionCommands(), waitCommands(), infoCommands(), writingCommands(),
+		listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
 	) {
 		if table[cmd.name] != nil {
 			panic("redis: the table has " + cmd.name + " twice")

@@ -34,14 +34,14 @@ func notNil(data []byte) []byte {
 	return data
 }
 
-// update changes the key of the call, and replies with the resulting number.
-func (c *call) update(typ types.Type, changes []types.Change) {
-	u := types.Update{Type: typ, Changes: changes}
+func replyNumber(c *call, w *writer) { w.integer(c.first.result.Number) }
+
+// update starts to change the key of the call.
+func (c *call) update(u types.Update) {
 	if err := u.Check(); err != nil {
 		c.fail("ERR " + err.Error())
 		return
 	}
-	c.reply = func(c *call, w *writer) { w.integer(c.first.result.Number) }
 	c.add(c.key).update(u)
 }
 

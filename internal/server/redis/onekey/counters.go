@@ -22,26 +22,9 @@ const (
 	maxFloatBytes = 5 << 10
 )
 
-func counterCommands() []Spec {
-	return []Spec{
-		{"incr", 2, Reads | Writes, 0, func(k *key, _ [][]byte) Reply { return k.add(1) }},
-		{"decr", 2, Reads | Writes, 0, func(k *key, _ [][]byte) Reply { return k.add(-1) }},
-		{"incrby", 3, Reads | Writes, 0, addBy(1)},
-		{"decrby", 3, Reads | Writes, 0, addBy(-1)},
+func counterCommands() []row {
+	return []row{
 		{"incrbyfloat", 3, Reads | Writes, 0, onString(incrbyfloat)},
-	}
-}
-
-func addBy(sign int64) handler {
-	return func(k *key, args [][]byte) Reply {
-		n, isNumber := types.Number(args[0])
-		switch {
-		case !isNumber:
-			return Error(syntax.ErrInteger)
-		case n == math.MinInt64 && sign < 0:
-			return Error(syntax.ErrDecrement)
-		}
-		return k.add(sign * n)
 	}
 }
 

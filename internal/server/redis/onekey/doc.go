@@ -7,8 +7,9 @@
 //	command.go     what a command is, and transactions
 //	values.go      the keys of a transaction or script, on which it runs its commands
 //	several.go     the commands with several keys
-//	table.go       all commands, with a handler for each
+//	table.go       all commands
 //	key.go         the value that a handler reads and changes
+//	writes.go      executes the writes that package syntax has parsed
 //	fields.go      how sets and hashes are stored
 //	readers.go     the commands that only read, for all databases
 //	builder.go     runs these commands on a guarded key

@@ -89,15 +89,24 @@ type collection struct {
 // on returns a handler for keys that have a type or are missing.
 func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
 	return func(k *key, args [][]byte) Reply {
-		f, valid := decodeFields(k.Data)
-		switch {
-		case k.isNot(typ):
-			return Error(syntax.ErrWrongType)
-		case k.Exists() && !valid:
-			return Error(errUnreadable)
+		c, line := k.open(typ)
+		if line != "" {
+			return Error(line)
 		}
-		return h(collection{k, typ, f}, args)
+		return h(c, args)
 	}
+}
+
+// open returns a key that has a type or is missing as a collection, or an error line.
+func (k *key) open(typ types.Type) (c collection, line string) {
+	f, valid := decodeFields(k.Data)
+	switch {
+	case k.isNot(typ):
+		return c, syntax.ErrWrongType
+	case k.Exists() && !valid:
+		return c, errUnreadable
+	}
+	return collection{k, typ, f}, ""
 }
 
 // save replaces the fields, and returns the reply unless they are too many. The key ends with its last field.

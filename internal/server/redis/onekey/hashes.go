@@ -7,21 +7,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func hashCommands() []Spec {
-	return []Spec{
-		{"hset", -4, Writes, 0, on(types.Map, hset)},
-		{"hmset", -4, Writes, 0, on(types.Map, hmset)},
-		{"hsetnx", 4, Writes, 0, on(types.Map, hsetnx)},
-		{"hdel", -3, Writes, 0, on(types.Map, removeFields)},
-		{"hincrby", 4, Reads | Writes, 0, on(types.Map, hincrby)},
+func hashCommands() []row {
+	return []row{
 		{"hincrbyfloat", 4, Reads | Writes, 0, on(types.Map, hincrbyfloat)},
 	}
 }
 
 func hset(c collection, args [][]byte) Reply {
-	if len(args)%2 != 0 {
-		return Error(syntax.WrongArity(c.command))
-	}
 	added := make(fields, len(args)/2)
 	for i := range added {
 		added[i] = types.Field{Name: args[2*i], Value: args[2*i+1]}
@@ -44,13 +36,9 @@ func hsetnx(c collection, args [][]byte) Reply {
 	return hset(c, args)
 }
 
-func hincrby(c collection, args [][]byte) Reply {
-	n, isNumber := types.Number(args[1])
-	if !isNumber {
-		return Error(syntax.ErrInteger)
-	}
-	sum := addInteger(c.fields.number(args[0]), n, syntax.ErrHashInteger)
-	return c.save(c.fields.with(types.Field{Name: args[0], Value: strconv.AppendInt(nil, sum.Number, 10)}), sum)
+func hincrby(c collection, field []byte, n int64) Reply {
+	sum := addInteger(c.fields.number(field), n, syntax.ErrHashInteger)
+	return c.save(c.fields.with(types.Field{Name: field, Value: strconv.AppendInt(nil, sum.Number, 10)}), sum)
 }
 
 func hincrbyfloat(c collection, args [][]byte) Reply {

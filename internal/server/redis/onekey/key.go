@@ -47,6 +47,19 @@ func (k *key) value() Reply {
 	return Bulk(k.Data)
 }
 
+// result returns the value and the reply of a command that has run on the value before.
+func (k *key) result(before core.GuardedValue, r Reply) (core.GuardedValue, Reply) {
+	switch {
+	case r.Kind == KindError:
+		return before, r
+	case !k.Exists() && before.Expires == syntax.Past: // the expired value must still be written; see setExpiry
+		return before, r
+	case len(k.Data) > max(k.MaxBytes, len(before.Data)): // a value above a lowered limit may shrink
+		return before, k.tooLarge()
+	}
+	return k.GuardedValue, r
+}
+
 func (k *key) tooLarge() Reply {
 	return Error(fmt.Sprintf("ERR the value would have more than %d bytes, the limit of a guarded key", k.MaxBytes))
 }

@@ -3,50 +3,34 @@ package onekey
 import (
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // versionCommand is the only command that Redis does not have.
 const versionCommand = "guard.version"
 
-func keyCommands() []Spec {
-	return []Spec{
-		{"del", -2, Writes, 1, del},
-		{"unlink", -2, Writes, 1, del},
-		{"expire", -3, Writes, 0, expire(syntax.Seconds)},
-		{"pexpire", -3, Writes, 0, expire(syntax.Milliseconds)},
-		{"expireat", -3, Writes, 0, expire(syntax.UnixSeconds)},
-		{"pexpireat", -3, Writes, 0, expire(syntax.UnixMilliseconds)},
-		{"persist", 2, Writes, 0, persist},
+func keyCommands() []row {
+	return []row{
 		{versionCommand, 2, Reads, 0, version},
 	}
 }
 
-func del(k *key, _ [][]byte) Reply {
+func (k *key) delete() Reply {
 	existed := k.Exists()
 	k.remove()
 	return truth(existed)
 }
 
-func expire(u syntax.Unit) handler {
-	return func(k *key, args [][]byte) Reply {
-		only, line := syntax.ParseConditions(args[1:])
-		if line != "" {
-			return Error(line)
-		}
-		expires, line := syntax.ParseAnyExpiry(args[0], u, k.command, k.Now)
-		if line != "" {
-			return Error(line)
-		}
-		allowed := k.Exists() && only.Allow(k.view().expiry(u), expires.At)
-		if allowed {
-			k.setExpiry(expires)
-		}
-		return truth(allowed)
+func (k *key) expire(expires syntax.Expiry, u syntax.Unit, only types.Condition) Reply {
+	allowed := k.Exists() && only.Allow(k.view().expiry(u), expires.At)
+	if allowed {
+		k.setExpiry(expires)
 	}
+	return truth(allowed)
 }
 
-func persist(k *key, _ [][]byte) Reply {
+func (k *key) persist() Reply {
 	hasExpiry := k.Expires != 0
 	if hasExpiry {
 		k.setExpiry(syntax.Expiry{})

@@ -2,11 +2,12 @@ package onekey
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // maxRecordedBytes limits the data of all steps. It leaves a message between nodes 64 KiB for the rest of their encoding.
@@ -49,30 +50,26 @@ func (r *Recording) Mark() (undo func()) {
 	return func() { r.Steps, r.Bytes = before.Steps, before.Bytes }
 }
 
-// add records a command that writes. It returns an error line if the command must not run. args begin after the key.
-func (r *Recording) add(name string, args [][]byte, now int64) (line string) {
-	stepOf := stepFuncOf(name)
-	if stepOf == nil {
-		return "ERR " + strings.ToUpper(name) + " is not supported in database 0, because its writes would not merge; use database 1"
+// add records a write with valid arguments and its expiry. It returns an error if the write must not run, and otherwise null.
+func (r *Recording) add(w syntax.Write, e syntax.Expiry, now int64) Reply {
+	if w.Kind == syntax.GetAndExpire && !e.Given { // GETEX without options only reads
+		return Reply{}
 	}
-	step, writes := stepOf(args, now)
-	if !writes {
-		return ""
-	}
+	step := stepOf(w, e, now)
 	if step.Kind == types.StepUpdate {
 		if err := step.Update.Check(); err != nil {
-			return "ERR " + err.Error()
+			return refuse(refusal.Limit, "ERR "+err.Error())
 		}
 	}
 	switch size := step.Size(); {
 	case size > r.MaxBytes:
-		return fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes)
+		return refuse(refusal.Limit, fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes))
 	case len(r.Steps) == types.MaxSteps, r.Bytes+size > maxRecordedBytes:
 		r.Full = true
-		return string(TooManyWrites().Data)
+		return refuse(refusal.Limit, string(TooManyWrites().Data))
 	default:
 		r.Steps = append(r.Steps, step)
 		r.Bytes += size
 	}
-	return ""
+	return Reply{}
 }

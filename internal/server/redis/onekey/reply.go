@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
 )
 
@@ -34,11 +35,12 @@ const (
 
 // Reply is the reply to a command, in any version of the protocol. The zero Reply is null.
 type Reply struct {
-	Kind   Kind
-	Aborts bool // see Abort
-	Number int64
-	Data   []byte // of a status, an error or a bulk string
-	Items  []Reply
+	Kind    Kind
+	Aborts  bool           // see Abort
+	Refused refusal.Reason // of an error for a command that Redis would have executed
+	Number  int64
+	Data    []byte // of a status, an error or a bulk string
+	Items   []Reply
 }
 
 const (
@@ -62,6 +64,11 @@ func Status(text string) Reply { return Reply{Kind: KindStatus, Data: []byte(tex
 
 // Error returns an error. The line begins with its code, such as ERR.
 func Error(line string) Reply { return Reply{Kind: KindError, Data: []byte(line)} }
+
+// refuse returns an error that counts as a refusal.
+func refuse(why refusal.Reason, line string) Reply {
+	return Reply{Kind: KindError, Refused: why, Data: []byte(line)}
+}
 
 // Abort returns an error that also fails the transaction of its command, which then changes nothing. It is for the limits
 // of scripts and replies: Redis would have executed the command.

@@ -7,10 +7,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func setCommands() []Spec {
-	return []Spec{
-		{"sadd", -3, Writes, 0, on(types.Set, sadd)},
-		{"srem", -3, Writes, 0, on(types.Set, removeFields)},
+func setCommands() []row {
+	return []row{
 		{"spop", -2, Reads | Writes, 0, on(types.Set, spop)},
 		{"srandmember", -2, Reads, 0, on(types.Set, srandmember)},
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // atomicCommands returns the commands that need their keys together, also outside of a transaction.
-func atomicCommands() []Spec {
-	return []Spec{
+func atomicCommands() []row {
+	return []row{
 		{"rename", 3, Reads | Writes, 1, nil},
 		{"renamenx", 3, Reads | Writes, 1, nil},
 		{"msetnx", -3, Writes, 2, nil},
@@ -19,7 +19,7 @@ func atomicCommands() []Spec {
 }
 
 // IsAtomic reports whether the command needs its keys together. Only guarded keys have such commands.
-func (s Spec) IsAtomic() bool { return s.run == nil }
+func (s Spec) IsAtomic() bool { return s.run == nil && s.writer == nil }
 
 // parseSeveral is Parse for a command with several keys. args begin with the first one.
 func (s Spec) parseSeveral(args [][]byte) (Command, string) {
@@ -70,7 +70,7 @@ func msetnx(vs Values, args [][]byte, env Env) Reply {
 			return truth(false)
 		}
 	}
-	if r := (Spec{"mset", -3, Writes, 2, mset}).runForEach(vs, args, env); r.Kind == KindError {
+	if r := specOf(syntax.MSet()).runForEach(vs, args, env); r.Kind == KindError {
 		return r
 	}
 	return truth(true)

@@ -13,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func sortedSetCommands() []Spec {
-	return []Spec{
+func sortedSetCommands() []row {
+	return []row{
 		{"zadd", -4, Reads | Writes, 0, zadd}, // with INCR it shows a score
 		{"zincrby", 4, Reads | Writes, 0, zincrby},
 		{"zrem", -3, Writes, 0, zrem},

@@ -7,31 +7,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func stringCommands() []Spec {
-	return []Spec{
-		{"set", -3, Writes, 0, set},
-		{"setnx", 3, Writes, 0, setnx},
-		{"setex", 4, Writes, 0, setWithTTL(syntax.Seconds)},
-		{"psetex", 4, Writes, 0, setWithTTL(syntax.Milliseconds)},
-		{"getset", 3, Reads | Writes, 0, getset},
-		{"getdel", 2, Reads | Writes, 0, onString(getdel)},
-		{"getex", -2, Reads | Writes, 0, getex},
-		{"mset", -3, Writes, 2, mset},
+func stringCommands() []row {
+	return []row{
 		{"append", 3, Writes, 0, onString(appendTo)},
 		{"setrange", 4, Writes, 0, setrange},
 	}
 }
 
-func set(k *key, args [][]byte) Reply {
-	o, line := syntax.ParseSet(args[1:], k.Now)
-	if line != "" {
-		return Error(line)
-	}
-	return k.store(args[0], o)
-}
-
 // store writes a string, and replies as SET does.
-func (k *key) store(value []byte, o syntax.SetOptions) Reply {
+func (k *key) store(value []byte, o syntax.SetOptions, e syntax.Expiry) Reply {
 	if o.Get && k.isNot(types.Value) {
 		return Error(syntax.ErrWrongType)
 	}
@@ -40,7 +24,7 @@ func (k *key) store(value []byte, o syntax.SetOptions) Reply {
 	if allowed {
 		k.put(types.Value, value)
 		if !o.KeepTTL {
-			k.setExpiry(o.Expiry)
+			k.setExpiry(e)
 		}
 	}
 	switch {
@@ -52,33 +36,18 @@ func (k *key) store(value []byte, o syntax.SetOptions) Reply {
 	return Reply{}
 }
 
-func setnx(k *key, args [][]byte) Reply {
-	return truth(k.store(args[0], syntax.SetOptions{NX: true}).Kind != KindNull)
-}
-
-func setWithTTL(u syntax.Unit) handler {
-	return func(k *key, args [][]byte) Reply {
-		expires, line := syntax.ParseExpiry(args[0], u, k.command, k.Now)
-		if line != "" {
-			return Error(line)
-		}
-		return k.store(args[1], syntax.SetOptions{Expiry: expires})
+func (k *key) getAndDelete() Reply {
+	if k.isNot(types.Value) {
+		return Error(syntax.ErrWrongType)
 	}
-}
-
-func getset(k *key, args [][]byte) Reply { return k.store(args[0], syntax.SetOptions{Get: true}) }
-
-func getdel(k *key, _ [][]byte) Reply {
 	before := k.value()
 	k.remove()
 	return before
 }
 
-func getex(k *key, args [][]byte) Reply {
-	expires, line := syntax.ParseGetEx(args, k.Now)
+// getAndExpire executes GETEX. line is the error for its time, or empty.
+func (k *key) getAndExpire(expires syntax.Expiry, line string) Reply {
 	switch {
-	case line == syntax.ErrSyntax:
-		return Error(line)
 	case !k.Exists():
 		return Reply{}
 	case k.isNot(types.Value):
@@ -92,8 +61,6 @@ func getex(k *key, args [][]byte) Reply {
 	}
 	return before
 }
-
-func mset(k *key, args [][]byte) Reply { return k.store(args[len(args)-1], syntax.SetOptions{}) }
 
 func appendTo(k *key, args [][]byte) Reply {
 	k.put(types.Value, slices.Concat(k.Data, args[0]))

@@ -2,8 +2,8 @@ package onekey
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -26,6 +26,18 @@ type Spec struct {
 	Arity  int    // see syntax.HasArity
 	Access Access
 	Step   int // the distance of two keys in the arguments; 0: only the first one is a key
+
+	// A command has one of these, unless it IsAtomic.
+	writer *syntax.Writer // of a write that database 0 has too
+	run    handler
+}
+
+// row is the Spec of a command that only guarded keys have.
+type row struct {
+	name   string
+	arity  int
+	access Access
+	step   int
 	run    handler
 }
 
@@ -38,14 +50,16 @@ type Table map[string]Spec
 // NewTable returns the table.
 func NewTable() Table {
 	t := Table{}
-	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands(), sortedSetCommands()) {
-		t[s.Name] = s
+	for _, r := range slices.Concat(
+		stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands(), sortedSetCommands(), atomicCommands(),
+	) {
+		t[r.name] = Spec{Name: r.name, Arity: r.arity, Access: r.access, Step: r.step, run: r.run}
 	}
 	for _, r := range Readers() {
 		t[r.Name] = r.spec()
 	}
-	for _, s := range atomicCommands() {
-		t[s.Name] = s
+	for _, w := range syntax.Writers() {
+		t[w.Name] = specOf(w)
 	}
 	return t
 }
@@ -63,35 +77,30 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 			return s.parseSeveral(args[1:])
 		}
 	}
+	if s.writer != nil {
+		return commandFor(args[1], s.writer.Parse(args[2:])), ""
+	}
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
-		if env.Recording != nil && s.Access&Writes != 0 {
-			if line := env.Recording.add(s.Name, args[2:], env.Now); line != "" {
-				env.Effects.Refuse(s.Name, cmp.Or(s.RefusalInDatabase0(), refusal.Limit))
-				return v, Error(line)
-			}
+		if why := s.RefusalInDatabase0(); env.Recording != nil && why != refusal.None {
+			env.Effects.Refuse(s.Name, why)
+			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported in database 0, because its writes would not merge; use database 1")
 		}
 		if env.onlyRecord {
 			return v, Reply{}
 		}
 		k := key{GuardedValue: Visible(v), Env: env, command: s.Name}
-		r := s.run(&k, args[2:])
-		switch {
-		case r.Kind == KindError, !k.Exists() && v.Expires == syntax.Past:
-			return v, r
-		case len(k.Data) > max(env.MaxBytes, len(v.Data)): // a value above a lowered limit may shrink
-			return v, k.tooLarge()
-		}
-		return k.GuardedValue, r
+		reply := s.run(&k, args[2:])
+		return k.result(v, reply)
 	}
 	return Command{
-		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: condition(s.Name, args[2:]), Versioned: s.Name == versionCommand,
+		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: core.IfVersion, Versioned: s.Name == versionCommand,
 		Names: namesOf(s.Name, args[2:]),
 	}, ""
 }
 
 // RefusalInDatabase0 returns why a script of database 0 cannot call the command, or refusal.None.
 func (s Spec) RefusalInDatabase0() refusal.Reason {
-	if s.Access&Writes != 0 && stepFuncOf(s.Name) == nil {
+	if s.Access&Writes != 0 && s.writer == nil {
 		return refusal.NeedsGuarded
 	}
 	return refusal.None
@@ -102,33 +111,8 @@ func namesOf(name string, args [][]byte) types.Names {
 	switch name {
 	case "hget", "hmget", "hexists", "hstrlen", "sismember", "smismember":
 		return types.NamesOf(args...)
-	case "hset", "hmset", "hsetnx", "hdel", "hincrby", "sadd", "srem",
-		"expire", "pexpire", "expireat", "pexpireat", "persist", "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
+	case "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
 		return types.NoNames()
 	}
 	return nil
-}
-
-// condition returns Command.If. args begin after the key.
-func condition(name string, args [][]byte) core.Condition {
-	switch name {
-	case "setex", "psetex", "mset":
-		return core.Always
-	case "setnx":
-		return core.IfMissing
-	case "set":
-		has := func(option string) bool {
-			return slices.ContainsFunc(args[1:], func(arg []byte) bool { return syntax.Is(arg, option) })
-		}
-		switch {
-		case has("nx"):
-			return core.IfMissing
-		case has("get"), has("keepttl"):
-		case has("xx"):
-			return core.IfExists
-		default:
-			return core.Always
-		}
-	}
-	return core.IfVersion
 }

@@ -100,38 +100,3 @@ func TypeName(t types.Type) string {
 func HasArity(args [][]byte, arity int) bool {
 	return len(args) == arity || arity < 0 && len(args) >= -arity
 }
-
-// SetOptions has the options of SET.
-type SetOptions struct {
-	Expiry  Expiry
-	KeepTTL bool
-	Get     bool // reply with the value before
-	NX, XX  bool // write only if the key is missing, or only if it exists
-}
-
-// ParseSet returns the options of SET. With an error line, it returns those before the wrong one.
-func ParseSet(args [][]byte, now int64) (o SetOptions, line string) {
-	for i := 0; i < len(args); i++ {
-		arg := args[i]
-		switch {
-		case Is(arg, "nx") && !o.XX:
-			o.NX = true
-		case Is(arg, "xx") && !o.NX:
-			o.XX = true
-		case Is(arg, "get"):
-			o.Get = true
-		case Is(arg, "keepttl") && !o.Expiry.Given:
-			o.KeepTTL = true
-		default:
-			unit, ok := unitOf(arg)
-			if !ok || o.Expiry.Given || o.KeepTTL || i+1 == len(args) {
-				return o, ErrSyntax
-			}
-			i++
-			if o.Expiry, line = ParseExpiry(args[i], unit, "set", now); line != "" {
-				return o, line
-			}
-		}
-	}
-	return o, ""
-}

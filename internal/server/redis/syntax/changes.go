@@ -2,8 +2,8 @@ package syntax
 
 import "github.com/dynamo-kv/dynamo/internal/model/types"
 
-// ChangeEach returns the changes that do the same with each of some members or fields.
-func ChangeEach(a types.Action, names [][]byte) []types.Change {
+// changeEach returns the changes that do the same with each of some members or fields.
+func changeEach(a types.Action, names [][]byte) []types.Change {
 	changes := make([]types.Change, len(names))
 	for i, name := range names {
 		changes[i] = types.Change{Action: a, Field: name}
@@ -11,8 +11,8 @@ func ChangeEach(a types.Action, names [][]byte) []types.Change {
 	return changes
 }
 
-// PutPairs returns the changes that set fields. The arguments are names and values in turns.
-func PutPairs(args [][]byte) []types.Change {
+// putPairs returns the changes that set fields. The arguments are names and values in turns.
+func putPairs(args [][]byte) []types.Change {
 	changes := make([]types.Change, len(args)/2)
 	for i := range changes {
 		changes[i] = types.Change{Action: types.Put, Field: args[2*i], Value: args[2*i+1]}

@@ -66,21 +66,13 @@ const Past = 1
 // IsPast reports whether the value expires before it is written.
 func (e Expiry) IsPast(now int64) bool { return e.At != 0 && e.At <= now }
 
-// ParseExpiry returns the expiry for a positive number, or an error line.
-func ParseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
-	e, line := ParseAnyExpiry(arg, u, command, now)
-	if line == "" && e.At == Past {
-		return e, invalidExpiry(command)
-	}
-	return e, line
-}
-
 func invalidExpiry(command string) string {
 	return "ERR invalid expire time in '" + command + "' command"
 }
 
-// ParseAnyExpiry is ParseExpiry for any number. Those below 1 are past, unless they overflow as milliseconds, which Redis refuses.
-func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
+// parseExpiry returns the expiry for a number, or an error line. Numbers below 1 are past, unless they overflow as
+// milliseconds, which Redis refuses.
+func parseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
 	n, ok := types.Number(arg)
 	if !ok {
 		return Expiry{}, ErrInteger
@@ -104,23 +96,8 @@ func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, stri
 	return e, ""
 }
 
-// ParseGetEx returns the expiry in the options of GETEX, or an error line.
-func ParseGetEx(options [][]byte, now int64) (Expiry, string) {
-	if len(options) == 0 {
-		return Expiry{}, ""
-	}
-	u, ok := unitOf(options[0])
-	switch {
-	case len(options) == 1 && Is(options[0], "persist"):
-		return Expiry{Given: true}, ""
-	case len(options) != 2 || !ok:
-		return Expiry{}, ErrSyntax
-	}
-	return ParseExpiry(options[1], u, "getex", now)
-}
-
-// ParseConditions returns the conditions in the options of EXPIRE, or an error line.
-func ParseConditions(options [][]byte) (c types.Condition, line string) {
+// parseConditions returns the conditions in the options of EXPIRE, or an error line.
+func parseConditions(options [][]byte) (c types.Condition, line string) {
 	for _, option := range options {
 		switch {
 		case Is(option, "nx"):
