@@ -3,7 +3,6 @@ package core
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -80,10 +79,20 @@ func (t Tie) IsZero() bool { return t == Tie{} }
 
 // AgreesOn reports whether there is a tie, and the same versions of a key have expired by both times.
 func (t Tie) AgreesOn(set version.Siblings) bool {
-	return !t.IsZero() && (expiry.CountUnexpired(set, int64(t.Earlier)) == expiry.CountUnexpired(set, int64(t.Later)) || bug.On(bug.TieDecidesExpiry))
+	if t.IsZero() {
+		return false
+	}
+	// Nobody knows which half of the clocks is right. If the half that is ahead decided alone, it could hide a value
+	// or begin a counter again that has not expired for the other half.
+	return expiry.CountUnexpired(set, int64(t.Earlier)) == expiry.CountUnexpired(set, int64(t.Later))
 }
 
 // AllowsTTL reports whether there is a tie, and a TTL is longer than the difference of its times.
 func (t Tie) AllowsTTL(ttl time.Duration) bool {
-	return !t.IsZero() && (ttl > t.Later-t.Earlier || bug.On(bug.TieAllowsShortTTL))
+	if t.IsZero() {
+		return false
+	}
+	// With a shorter TTL, a value that was just acknowledged could have expired already for the half of the nodes
+	// whose clocks are ahead.
+	return ttl > t.Later-t.Earlier
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -19,10 +18,13 @@ func compareCollections(a, b Key) int {
 	return strings.Compare(a.Collection().prefix, b.Collection().prefix)
 }
 
-// laterRow merges the last rows that two nodes have of one collection. The node with the earlier row does not store the later
-// one, so that row is what a get from both nodes would find. Of the earlier row only one answer is known.
+// laterRow merges the last rows that two nodes have of one collection.
 func laterRow(a, b Item) Item {
-	if aIsLater := bytes.Compare(a.Key.SortKey(), b.Key.SortKey()) > 0; aIsLater != bug.On(bug.CollectionsEarlierRow) {
+	// The node with the earlier row does not store the later one, so the later row is what a get from both would find.
+	// Of the earlier row only one answer is known. That node may have missed its delete, and the list would show a
+	// collection that is empty.
+	aIsLater := bytes.Compare(a.Key.SortKey(), b.Key.SortKey()) > 0
+	if aIsLater {
 		return a
 	}
 	return b

@@ -1,10 +1,6 @@
 package core
 
-import (
-	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
-)
+import "time"
 
 // No write begins late. A sender that gets no answer repeats its write at another node, and its client goes on to
 // write newer values. If the first node began the write then, it would replace these or bring the old value back
@@ -18,9 +14,14 @@ const BacklogTime = 250 * time.Millisecond
 // not forwarded.
 func (q *Request) IsLate(now Now) bool {
 	if q.BeginBy != 0 {
-		return now.Mono > q.Limit() && !bug.On(bug.BeginLate)
+		// After the time that it has named, the sender may repeat the write at another node, and then write a newer
+		// value. A late execution here would replace that value with the older one.
+		return now.Mono > q.Limit()
 	}
-	waited := now.Resumed != 0 && q.Arrived < now.Resumed+BacklogTime && !bug.On(bug.IgnoreStandstill)
+
+	// The sender has named no time. If this node stood still, the write may have waited in a socket for all that time,
+	// and could replace a newer value in the same way.
+	waited := now.Resumed != 0 && q.Arrived < now.Resumed+BacklogTime
 	return waited || now.Mono > q.Limit()
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -31,7 +30,9 @@ type ListOptions struct {
 
 // UsesRowIndex reports whether only a node with a complete index of its rows may answer.
 func (o *ListOptions) UsesRowIndex() bool {
-	return o.Rows != nil || o.Collections && !bug.On(bug.CollectionsWithoutIndex)
+	// Collections are found through the index too. A list from an incomplete index would lack some, and a client that
+	// erases what is listed would leave their rows.
+	return o.Rows != nil || o.Collections
 }
 
 // compare orders two keys as they are listed.

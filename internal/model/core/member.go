@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -332,8 +331,10 @@ func (v *View) IsRemoved(instance uint64) bool {
 	if len(v.Removed) == 0 {
 		return false
 	}
-	_, ok := slices.BinarySearch(v.Removed, instance)
-	return ok && !bug.On(bug.AcceptRemoved)
+	// Tombstones are removed without asking a removed disk. If that disk returned and members accepted its messages,
+	// it would bring deleted values back.
+	_, isRemoved := slices.BinarySearch(v.Removed, instance)
+	return isRemoved
 }
 
 // Refuses reports whether the shards drop a message, because the sender's data directory no longer
@@ -345,9 +346,15 @@ func (v *View) Refuses(e *Envelope) bool {
 // IsStranger reports whether a request may come from a removed disk that nobody here knows. A new member is a stranger,
 // too, until its record arrives.
 func (v *View) IsStranger(e *Envelope) bool {
-	if !v.MembersOnly || e.From == v.Self || e.Req.Machine() == MachineOutside || bug.On(bug.ServeStrangers) {
+	if !v.MembersOnly {
 		return false
 	}
+	isFromPeer := e.From != v.Self && e.Req.Machine() != MachineOutside
+	if !isFromPeer {
+		return false
+	}
+	// A datacentre was removed, and not all of its disks may be known here. One of them could return and send values
+	// that were deleted since, so only the disks of members are served.
 	p, ok := v.Peer(e.From)
 	return !ok || p.Instance != e.Instance
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -110,9 +109,8 @@ type Stop struct {
 // its removal. The first datacentre is older than all others, and its ID is empty. A datacentre that founds another one has the
 // ID that sorts first.
 func (dc *Datacentre) ID() string {
-	if bug.On(bug.ReuseSites) {
-		return dc.Name
-	}
+	// The name is not enough. If a removed datacentre were added again with the same ID, its new nodes would count as
+	// removed too.
 	return fmt.Sprintf("%016x%016x", dc.Layout.Number, xxhash.Sum64(appendDatacentre(nil, *dc)))
 }
 
@@ -201,7 +199,13 @@ func (s *State) HasMovedPast(layout ring.Name) bool { return layout.Compare(s.Mo
 
 // IsOpen reports whether reads may still move to a planned layout.
 func (s *State) IsOpen(plan ring.Name) bool {
-	return s.Moved.Compare(plan) < 0 && (s.Cancelled.Compare(plan) < 0 || bug.On(bug.MoveReplacedPlan))
+	isCancelled := s.Cancelled.Compare(plan) >= 0
+	if isCancelled {
+		// The voters may have allowed a later plan, which starts from the old owners. If reads moved to this layout and
+		// the later plan then won, reads would return to the old owners, and miss the writes in between.
+		return false
+	}
+	return s.Moved.Compare(plan) < 0
 }
 
 // previous returns the highest name below n.

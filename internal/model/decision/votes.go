@@ -3,8 +3,6 @@ package decision
 import (
 	"cmp"
 	"slices"
-
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // Ballot names a proposal. Of two proposals the one with the higher ballot wins.
@@ -104,7 +102,9 @@ func (p *Proposal) Take(from Disk, a *Answer) {
 
 // ByMajority reports whether more than half of the voters have agreed in this round.
 func (p *Proposal) ByMajority() bool {
-	return 2*len(p.yes) > len(p.question.Base.Voters) || bug.On(bug.DecideAlone)
+	// Any two majorities share a voter. With fewer votes both sides of a network cut could decide, and for example
+	// remove each other.
+	return 2*len(p.yes) > len(p.question.Base.Voters)
 }
 
 // Agreed reports whether enough voters have agreed in this round.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -26,30 +25,38 @@ func (w *View) Longest(visible map[version.Life]int64) (best version.Life) {
 // NextBirth returns the birth of a life that begins at a wall time. It is later than the births of the other lives.
 func (w *View) NextBirth(wall int64) int64 { return max(wall, w.latestBirth(w.At)+1, bornUnknown+1) }
 
-// WasEmptied reports whether a set or map that is missing has lost its members before its expiry. Its next life must then say that
-// it never expires. Otherwise a concurrent addition to the emptied life would give the old TTL to the new one.
+// WasEmptied reports whether a set or map that is missing has lost its members before its expiry.
 func (w *View) WasEmptied() bool {
+	// The next life must then say that it never expires. Otherwise a concurrent addition to the emptied life would give
+	// the old TTL to the new life, whose members would expire although nobody has set a TTL for them.
 	lasts := func(l Life) bool { return l.Name.IsSetOrMap() && l.Expires > w.At }
-	return slices.ContainsFunc(w.Lives, lasts) && !bug.On(bug.JoinEmptied)
+	return slices.ContainsFunc(w.Lives, lasts)
 }
 
 // Links returns a link for each life that loses members in a change, and the links that these replace. Other lives may have their expiry
 // from such a life. Even without members, it then expires together with the overlapping lives that were born until the link's Timestamp.
 // born is the birth of the life that the change begins, or 0.
 func (w *View) Links(set version.Siblings, write version.WriteID, shrunk []version.Life, born int64) (links []version.Write, replaced []version.Dot) {
-	lives, until, hasTTL := 0, born, false
+	lives := 0
+	until := born
+	hasTTL := false
 	if born != 0 {
 		lives++
 	}
 	for _, l := range w.Lives {
 		if l.matters() && l.Name.IsSetOrMap() {
 			lives++
-			until, hasTTL = max(until, l.Born), hasTTL || l.Own != 0
+			until = max(until, l.Born)
+			hasTTL = hasTTL || l.Own != 0
 		}
 	}
-	if lives < 2 || !hasTTL || bug.On(bug.NoLinks) {
+	mayShareExpiry := lives >= 2 && hasTTL
+	if !mayShareExpiry {
 		return nil, nil
 	}
+
+	// The change may empty the life with the latest expiry. Without a link, the members of the other lives would fall
+	// back to their own expiries, and could expire at once.
 	for _, name := range shrunk {
 		l := w.Find(name)
 		if l.linkedUntil >= until {
@@ -88,15 +95,16 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 }
 
 // KeepExpiries returns the result of a put or delete with the expiry versions that the key had before, up to MaxPastExpiries.
-// They still hold for the versions that the write has not seen (scenario expiry-stays).
 func KeepExpiries(set, before version.Siblings) version.Siblings {
+	// The expiry versions still hold for the versions that the write has not seen. If a delete replaced them, a member
+	// that another node adds concurrently would never expire (scenario expiry-stays).
 	all := slices.Clip(set.Versions) // so that append copies them
 	for i := range before.Versions {
 		if v := &before.Versions[i]; v.Kind == version.Expiry && set.Clock.Covers(v.Dot) {
 			all = append(all, *v)
 		}
 	}
-	if len(all) == len(set.Versions) || bug.On(bug.ReplaceEnds) {
+	if len(all) == len(set.Versions) {
 		return set
 	}
 	slices.SortFunc(all, func(a, b version.Version) int { return a.Dot.Compare(b.Dot) })

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -52,7 +51,9 @@ func collect(set version.Siblings, willHide bool, room []Life) Key {
 		}
 		l.add(v)
 	}
-	if k.Hides && len(k.Lives) > 1 && !bug.On(bug.LivesExpireAlone) {
+	if k.Hides && len(k.Lives) > 1 {
+		// Nodes that have not heard of each other can begin overlapping lives, which clients see as one key. If each
+		// life kept its own expiry, a part of the key would expire before the rest.
 		slices.SortFunc(k.Lives, func(a, b Life) int { return cmp.Or(cmp.Compare(a.began(), b.began()), cmp.Compare(a.Name, b.Name)) })
 		joinSetsAndMaps(k.Lives)
 		joinCounters(k.Lives)
@@ -96,11 +97,12 @@ func isPast(expires, at int64) bool { return expires != 0 && expires <= at }
 // matters reports whether the life has content or a link.
 func (l *Life) matters() bool { return l.HasContent || l.linkedUntil != 0 }
 
-// began returns when the life began, for comparisons with other lives. A set or map began before its expiry, even if a wrong clock has
-// given it a later birth. Otherwise it would overlap the lives after its expiry, and these would begin as expired.
-// Links are written and compared with Born itself.
+// began returns when the life began, for comparisons with other lives. Links are written and compared with Born itself.
 func (l *Life) began() int64 {
-	if l.Name.IsSetOrMap() && l.Own != 0 && l.Own <= l.Born && !bug.On(bug.BornAfterExpiry) {
+	bornAfterExpiry := l.Own != 0 && l.Own <= l.Born
+	if l.Name.IsSetOrMap() && bornAfterExpiry {
+		// A clock that was ahead has written this birth. The lives that begin after the expiry would look older than
+		// this one and take its expiry, so their acknowledged members would read as expired.
 		return l.Own - 1
 	}
 	return l.Born
@@ -109,10 +111,14 @@ func (l *Life) began() int64 {
 // neverHadTTL reports whether no client has set or removed the TTL of the life. A put always does one of both.
 func (l *Life) neverHadTTL() bool { return l.Own == 0 && !l.hasExpiry && !l.hasPut }
 
-// joins reports whether the life of a set or map expires together with those that it overlaps. A life whose TTL was removed does not.
+// joins reports whether the life of a set or map expires together with those that it overlaps.
 func (l *Life) joins() bool {
-	mayExpire := l.Own != 0 || l.neverHadTTL() || bug.On(bug.JoinPersisted)
-	return l.Name.IsSetOrMap() && l.Born != bornUnknown && l.matters() && mayExpire
+	wasPersisted := l.Own == 0 && !l.neverHadTTL()
+	if wasPersisted {
+		// A client has removed the TTL. If the life took that of another life, the key would still expire.
+		return false
+	}
+	return l.Name.IsSetOrMap() && l.Born != bornUnknown && l.matters()
 }
 
 // joinSetsAndMaps gives each group of overlapping lives of sets and maps its latest expiry.
@@ -137,7 +143,10 @@ func firstGroup(all []Life) (n int, expires int64) {
 			continue
 		}
 		wasEmptied := !group.HasContent && l.Born > group.linkedUntil
-		hadExpired := isPast(group.Expires, l.began()) || bug.On(bug.JoinOnlyFirst) && isPast(all[0].Expires, l.Born)
+
+		// A life joins if it overlaps any life of the group, not only the first. Otherwise the older members of a key
+		// whose TTL was extended several times would expire before the TTL that the key shows.
+		hadExpired := isPast(group.Expires, l.began())
 		if group.matters() && (wasEmptied || hadExpired) {
 			return i, group.Expires
 		}
@@ -150,8 +159,7 @@ func firstGroup(all []Life) (n int, expires int64) {
 
 func (l *Life) isCounter() bool { return !l.Name.IsSetOrMap() && l.HasContent }
 
-// joinCounters lets each life of a counter last as long as the older lives that it overlaps. A younger life extends no older one,
-// because the windows of a rate limiter in two datacentres would then never expire.
+// joinCounters lets each life of a counter last as long as the older lives that it overlaps.
 func joinCounters(all []Life) {
 	var latest int64 // of the older lives
 	for i := range all {
@@ -159,16 +167,18 @@ func joinCounters(all []Life) {
 		if !l.isCounter() || l.Own == 0 || l.Born == bornUnknown {
 			continue
 		}
-		if l.Born < latest && !l.hasPut {
+		overlapsOlder := l.Born < latest
+		if overlapsOlder && !l.hasPut {
+			// Only the younger life is extended. The windows of a rate limiter in two datacentres overlap in turn, and
+			// none would ever expire if each also extended the one before it.
 			l.Expires = max(l.Own, latest)
-		}
-		if bug.On(bug.YoungerExtendsOlder) && l.Born < latest {
-			all[i-1].Expires = l.Expires
 		}
 		latest = max(latest, l.Own)
 	}
 	for i := range all {
 		if l := &all[i]; l.isCounter() && l.neverHadTTL() {
+			// A node has counted without knowing the counter's TTL. That count expires with the rest. Otherwise the
+			// next period would begin with it, and never expire.
 			l.Expires = counterExpiryAt(all, l.written)
 		}
 	}

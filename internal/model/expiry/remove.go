@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -21,7 +20,9 @@ const (
 
 // KeepsData reports whether v is hidden at its expiry, instead of losing its data.
 func (k *Key) KeepsData(v *version.Version) bool {
-	return k.Hides && v.Life > version.OwnLife && !v.Tombstone && !bug.On(bug.DropHidden)
+	// Another node may have extended the life without having this member, field or share. If this node dropped the
+	// data, the only copy of an acknowledged write could be lost.
+	return k.Hides && v.Life > version.OwnLife && !v.Tombstone
 }
 
 // Drop returns the set without the data of the values that have expired at a time. Counts and hidden content keep theirs. The
@@ -67,13 +68,14 @@ func WithoutExpired(set version.Siblings, at int64) version.Siblings {
 // Surplus returns the expiries of the lives that a write evicts: those between the oldest and the newest hidden ones. hidden is
 // from Key.Expiries, and unsure says that the clock may be wrong.
 func Surplus(hidden []int64, unsure bool) []int64 {
-	oldest, newest := KeptLives, KeptLives
-	switch {
-	case unsure:
-		oldest, newest = keptLivesUnsure, keptLivesUnsure
-	case bug.On(bug.EvictOldest):
-		oldest = 0
+	newest := KeptLives
+	if unsure {
+		newest = keptLivesUnsure
 	}
+
+	// As many of the oldest lives stay. A node that is cut off can pass through many lives, while the others have
+	// extended the life from before the cut. Evicting that life would delete content that has not expired.
+	oldest := newest
 	if len(hidden) <= oldest+newest {
 		return nil
 	}

@@ -3,7 +3,6 @@ package expiry
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -43,11 +42,14 @@ func At(set version.Siblings, at int64, willHide bool) View {
 	return View{Key: onHeap, At: at, lapsed: k.lapsedBefore(set, at)}
 }
 
-// latestBirth returns the latest birth or link that a right clock can have written until a time. A node whose clock is a little behind
-// goes by it. Otherwise it would show the previous life beside the new one, and extend both.
+// latestBirth returns the latest birth or link that a right clock can have written until a time.
 func (k *Key) latestBirth(at int64) (latest int64) {
 	for _, l := range k.Lives {
-		if born := max(l.Born, l.linkedUntil); born-at <= int64(id.MaxClockError) && !bug.On(bug.IgnoreBirths) {
+		born := max(l.Born, l.linkedUntil)
+		isPlausible := born-at <= int64(id.MaxClockError)
+		if isPlausible {
+			// A node whose clock is a little behind goes by this time. Otherwise it would show the expired life beside
+			// the new one, and a new TTL would extend both.
 			latest = max(latest, born)
 		}
 	}
@@ -59,9 +61,14 @@ func (w *View) IsGone(v *version.Version, isShare bool) bool {
 	return !v.IsLive() || isPast(w.ExpiryOf(v), w.At) || isShare && w.hasLapsed(v)
 }
 
-// IsHidden reports whether a change must leave a version that is gone, because another node may have extended its life.
+// IsHidden reports whether a change must leave a version that is gone.
 func (w *View) IsHidden(v *version.Version) bool {
-	return w.Hides && !v.Tombstone && (v.Life != 0 || v.Kind == version.Value) && !bug.On(bug.ReplaceHidden)
+	if !w.Hides || v.Tombstone {
+		return false
+	}
+	// The version has expired here, but another node may have extended its life. If a change replaced it, adding one
+	// member would delete all others from a key that has not expired.
+	return v.Life != 0 || v.Kind == version.Value
 }
 
 // Exists reports whether the key has a value, part or count that has not expired at a time.
@@ -84,10 +91,11 @@ func DependsOnTime(set version.Siblings) bool {
 	return slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.IsLive() && k.ExpiryOf(&v) != 0 })
 }
 
-// HasContent reports whether a key has anything but tombstones. Expired content counts, because another node may have extended it.
-// With onlyValues, sets and maps do not count.
+// HasContent reports whether a key has anything but tombstones. With onlyValues, sets and maps do not count.
 func HasContent(set version.Siblings, onlyValues bool) bool {
-	return !bug.On(bug.RemovalSkipsHidden) && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
+	// Expired content counts, because another node may have extended its TTL. If a delete skipped such a key, the
+	// content would come back when the extension arrives.
+	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
 		return !v.Tombstone && (!onlyValues || !v.LifeOf().IsSetOrMap())
 	})
 }

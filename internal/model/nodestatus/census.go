@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -50,8 +49,10 @@ func Doubt(st *core.ClusterStatus, m *core.MemberStatus) string {
 	switch {
 	case m.DiskHangs:
 		return fmt.Sprintf("the disk of %s hangs", m.ID)
-	case m.Status != core.Alive, bug.On(bug.StopBesideUnfilled):
+	case m.Status != core.Alive:
 	case m.Fill.IsFilling():
+		// The member answers, but still lacks data. If it counted as a copy, an operator could replace the disks of all
+		// owners in turn, and lose acknowledged writes.
 		return fmt.Sprintf("%s is not filled: %s", m.ID, DescribeFilling(m))
 	case m.Stamp.Layout.Compare(st.Layouts.Newest().Name()) < 0: // its record does not say yet whether it has its partitions
 		return fmt.Sprintf("%s has not reported that it uses the present layout", m.ID)

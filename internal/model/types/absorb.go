@@ -3,7 +3,6 @@ package types
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -18,7 +17,9 @@ func HasOrder(set version.Siblings) bool {
 // highest of their generations, which is 0 until the members have agreed on the format.
 func nextGeneration(earlier []share, ordered bool) (generation uint64) {
 	step := uint64(0)
-	if ordered || bug.On(bug.OrderEarly) {
+	if ordered {
+		// All members can read a generation. An earlier release would take such a share for malformed, and its next
+		// change would remove the share with its count.
 		step = 1
 	}
 	for i := range earlier {
@@ -39,8 +40,8 @@ func (t *tally) settled(clock version.Clock) []share {
 	return out
 }
 
-// absorb makes the carried amounts a part of s whose generation is above those of all open amounts. An unknown state of an
-// open amount's share may carry the others, which would then count twice. seen is as for remaining.
+// absorb makes the carried amounts a part of s whose generation is above those of all open amounts. seen is as for
+// remaining.
 func (t *tally) absorb(s *share, seen []amount, clock version.Clock) {
 	lowest := uint64(0) // the lowest generation that is absorbed
 	for i := range s.carried {
@@ -49,9 +50,9 @@ func (t *tally) absorb(s *share, seen []amount, clock version.Clock) {
 		}
 	}
 	absorbs := func(c amount) bool {
-		if bug.On(bug.AbsorbEach) || bug.On(bug.AbsorbUnordered) && c.generation+1 == lowest {
-			return !t.isOpen(&c, s, clock)
-		}
+		// Another node may have an unknown state of an open amount's share. That state still carries the amounts of
+		// earlier generations, which would count twice if s absorbed them. Within one generation the order is unknown,
+		// so those amounts wait too.
 		return c.generation >= lowest
 	}
 	if !slices.ContainsFunc(s.carried, absorbs) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -90,10 +89,10 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
 		case h.typ == None, gone && v.Kind != version.Count:
 			c.rest = append(c.rest, v)
-		case h.typ != c.typ: // it is hidden, and stays until a put or delete replaces the whole key
-			if bug.On(bug.DropHiddenType) {
-				c.rest = append(c.rest, v)
-			}
+		case h.typ != c.typ:
+			// Concurrent writes have given the key two types. The hidden one stays until a put or delete replaces the
+			// whole key. In c.rest, the next change of the visible type would remove acknowledged members or fields.
+			continue
 		case wants == nil || wants(nameOf(v)):
 			if p := partOf(v); p.typ == None {
 				c.rest = append(c.rest, v)

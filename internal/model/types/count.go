@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -49,7 +48,12 @@ func remaining(a *amount, seen []amount) (rest int64, left bool) {
 func (t *tally) isVoid(a *amount) bool {
 	return slices.ContainsFunc(t.live, func(s share) bool {
 		follows := s.actor == a.actor && s.first > a.first && !s.carries(a)
-		return follows && (!s.ofOneLife || t.isIn(s.life, a) || bug.On(bug.VoidOtherLives))
+		if !follows {
+			return false
+		}
+		// A share of one life never carries the amounts of other lives, so it does not show that they are gone. If it
+		// cancelled them, an increment of an expired counter would erase a count whose TTL another node has extended.
+		return !s.ofOneLife || t.isIn(s.life, a)
 	})
 }
 
@@ -70,15 +74,17 @@ func appendAmountsOf(all []amount, shares []share) []amount {
 }
 
 // latest returns the latest amount of each share, in order. It modifies all.
-//
-// An earlier state of a share may still carry amounts that the latest state has absorbed. These amounts are in the input too.
-// To count them only once, the result takes amount.before from the state that has absorbed the fewest.
 func latest(all []amount) []amount {
 	slices.SortFunc(all, func(a, b amount) int { return cmp.Or(a.compare(&b), cmp.Compare(b.at, a.at)) })
 	for i := len(all) - 1; i > 0; i-- {
-		earlier, later := &all[i], &all[i-1]
-		if earlier.absorbed < later.absorbed && earlier.compare(later) == 0 && !bug.On(bug.CountAbsorbedTwice) {
-			later.before, later.absorbed = earlier.before, earlier.absorbed
+		earlier := &all[i]
+		later := &all[i-1]
+		hasAbsorbedSince := earlier.absorbed < later.absorbed && earlier.compare(later) == 0
+		if hasAbsorbedSince {
+			// The earlier state of this share still carries amounts that the later state has absorbed. These amounts are
+			// in the input too, and would count twice. So the state that has absorbed fewer says what was absorbed.
+			later.before = earlier.before
+			later.absorbed = earlier.absorbed
 		}
 	}
 	return slices.CompactFunc(all, func(a, b amount) bool { return a.compare(&b) == 0 })
@@ -96,34 +102,42 @@ func latestOfActors(all []amount) []amount {
 // add returns the share of the writer's actor after it has counted delta more in a field. A new share carries the earlier ones that
 // it replaces.
 func (w *writer) add(f *field, delta int64) share {
-	actor, own := w.stamp.Actor, make([]share, 0, 1)
+	actor := w.stamp.Actor
+	own := make([]share, 0, 1)
 	for _, s := range f.tally.settled(w.set.Clock) {
 		if w.replacesShare(s.actor, s.life) {
 			own = append(own, s)
 		}
 	}
-	if len(own) == 1 && own[0].actor == actor && (w.born == 0 || f.isLatest(&own[0])) {
+	isOfThisActor := len(own) == 1 && own[0].actor == actor
+	if isOfThisActor && (w.born == 0 || f.isLatest(&own[0])) {
 		own[0].sum += delta
 		return own[0]
 	}
-	if len(own) == 1 && bug.On(bug.ContinueShare) {
-		return share{amount: amount{actor: actor, sum: own[0].sum + delta}}
-	}
+
+	// A share of an earlier start is carried, and never continued. A crash may have lost its last increments here
+	// while peers have them. If this node went on from the sum on its disk, the counter would be wrong after a merge.
 	return share{amount: amount{actor: actor, sum: delta, generation: nextGeneration(own, w.stamp.Ordered)}, carried: latest(amounts(own))}
 }
 
-// replacesShare reports whether the new share takes the place of another one. A node has one share in each life.
+// replacesShare reports whether the new share takes the place of another one.
 func (w *writer) replacesShare(of version.Actor, life version.Life) bool {
-	return of.Node == w.stamp.Actor.Node && (w.born == 0 || life == w.life || bug.On(bug.ShareChangesLife))
+	if of.Node != w.stamp.Actor.Node {
+		return false
+	}
+	// A node has one share in each life. If the new share took over that of another life, the earlier increments would
+	// expire with the wrong life.
+	return w.born == 0 || life == w.life
 }
 
-// isLatest reports whether the actor of a share has counted in no other life since. Only then may it continue the share, because a
-// delete that has seen a later share cancels all of this one.
+// isLatest reports whether the actor of a share has counted in no other life since. Only then may it continue the share.
 func (f *field) isLatest(s *share) bool {
 	isLater := func(v *version.Version) bool {
 		return v.Dot.Counter > s.at && v.Dot.Actor == s.actor && headOf(v).counts
 	}
-	return !slices.ContainsFunc(f.versions, isLater) && !slices.ContainsFunc(f.hidden, isLater) || bug.On(bug.ContinueOlderShare)
+	// A delete that has seen a later share cancels all of this one. An increment that the actor added to it would be
+	// lost, although the delete has not seen that increment.
+	return !slices.ContainsFunc(f.versions, isLater) && !slices.ContainsFunc(f.hidden, isLater)
 }
 
 // replaced returns what a version must keep that replaces all of t: the latest amount of each actor that it has
@@ -159,7 +173,10 @@ func appendNeeded(kept, ofNode []amount, shares []share, clock version.Clock) []
 		case clock.Max(a.actor) > 0:
 			kept = append(kept, a)
 		case isCarried(a.actor, shares):
-			kept, spare = append(kept, a), spare-1
+			// The share may go on at a node that has missed the delete. Unless the delete records the carried amount,
+			// that amount would count again.
+			kept = append(kept, a)
+			spare--
 		default:
 			removed = append(removed, a)
 		}

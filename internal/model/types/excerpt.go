@@ -6,7 +6,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -90,10 +89,9 @@ func (x *Index) NamesIn(c *version.Change) Names {
 
 // Excerpt returns the excerpt for some fields. Owners with the same versions choose the same samples.
 func (x *Index) Excerpt(names Names) version.Siblings {
+	// Each excerpt has the shared versions, among them all expiry versions. Otherwise a read of one field would show
+	// that field after the key has expired.
 	found := append(make([]*version.Version, 0, 32), x.shared...)
-	if bug.On(bug.ExcerptWithoutExpiry) {
-		found = slices.DeleteFunc(found, func(v *version.Version) bool { return v.Kind == version.Expiry })
-	}
 	for _, name := range names {
 		found = x.appendField(found, name)
 	}

@@ -3,7 +3,6 @@ package types
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -36,7 +35,11 @@ func (r *Result) evict(expiries []int64, s *Stamp) {
 			continue
 		}
 		w.replaced = append(w.replaced, v.Dot)
-		if p := partOf(v); len(p.seen) > 0 && !bug.On(bug.EvictDeletes) {
+		p := partOf(v)
+		recordsDeletes := len(p.seen) > 0
+		if recordsDeletes {
+			// Another node may still count in a share that was deleted here. Without a remnant that records the delete,
+			// the deleted amount would come back with that share.
 			w.write(&part{typ: p.typ, field: p.field, seen: p.seen})
 		}
 	}
@@ -65,9 +68,11 @@ func cancelsOthers(set version.Siblings, some version.Clock) bool {
 		field string
 		actor version.Actor
 	}
+	// The caller must keep such versions. Only they say how much of the continued share was deleted, and without
+	// them the deleted amount would count again.
 	deleted := make(map[counter]uint64) // the first of the latest deleted share
 	for i := range set.Versions {
-		if v := &set.Versions[i]; headOf(v).hasSeen && some.Covers(v.Dot) && !bug.On(bug.EvictDeletes) {
+		if v := &set.Versions[i]; headOf(v).hasSeen && some.Covers(v.Dot) {
 			for _, a := range partOf(v).seen {
 				c := counter{string(nameOf(v)), a.actor}
 				deleted[c] = max(deleted[c], a.first)

@@ -3,20 +3,23 @@ package types
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// chooseLife returns the name that the versions of a change get. A change of a missing key begins a new life.
+// chooseLife returns the name that the versions of a change get.
 func (w *writer) chooseLife() version.Life {
-	next := version.Dot{Actor: w.stamp.Actor, Counter: w.set.Clock.Max(w.stamp.Actor) + 1}
 	switch {
-	case !w.stamp.Lives, w.content.life == version.Unnamed, bug.On(bug.OneLife):
+	case !w.stamp.Lives, w.content.life == version.Unnamed:
 		return 0
 	case w.content.life != 0:
 		return w.content.life
-	case w.content.typ == Value:
+	}
+
+	// The key is missing, so the change begins a new life. An expiry version of the previous life may remain, and the
+	// new content would otherwise expire by that old TTL.
+	next := version.Dot{Actor: w.stamp.Actor, Counter: w.set.Clock.Max(w.stamp.Actor) + 1}
+	if w.content.typ == Value {
 		return version.ValueLife(next)
 	}
 	return version.SetOrMapLife(next)
@@ -55,7 +58,9 @@ func (s *Stamp) expiryVersion(life version.Life) version.Write {
 
 // spares reports whether a version must stay, because only a clock that may be wrong says that it has expired.
 func (w *writer) spares(v *version.Version) bool {
-	return w.stamp.Unsure && w.content.HasExpired(v, w.content.At) && !bug.On(bug.TrustUncomparedClock)
+	// A node that could not compare its clock may be ahead. It would replace content that has not expired, for example
+	// begin a counter again and lose the counts of the other nodes.
+	return w.stamp.Unsure && w.content.HasExpired(v, w.content.At)
 }
 
 // expire sets when a key expires. It writes one version without data for each life that has not expired, and replaces only
@@ -63,7 +68,9 @@ func (w *writer) spares(v *version.Version) bool {
 //
 // The result has no Delta, because an owner that has dropped the data at an earlier expiry needs the whole key.
 func expire(set version.Siblings, s Stamp) Result {
-	if !s.Lives || bug.On(bug.EndWritesAgain) {
+	if !s.Lives {
+		// The members have not agreed on expiry versions yet. Only then is the content written again, because that
+		// competes with concurrent writes: it can lose an increment, undo a delete, or replace a sibling.
 		return writeAgain(set, s)
 	}
 	c := content{View: expiry.At(set, s.Wall, false)}

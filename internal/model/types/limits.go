@@ -3,7 +3,6 @@ package types
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -58,6 +57,7 @@ func Trim(set version.Siblings, actor version.Actor, before uint64, durable func
 	return trim(set, actor, durable())
 }
 
+// trim drops the actor's amounts from the remnants of a map's removed fields. durable covers what is on this node's disk.
 func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ version.Siblings, trimmed bool) {
 	counting := make(map[string]bool) // fields with a live share, which may continue or carry a removed one
 	for i := range set.Versions {
@@ -71,7 +71,12 @@ func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ v
 	var writes []version.Write
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		if !isRemnant(v) || !durable.Covers(v.Dot) && !bug.On(bug.TrimVolatile) {
+		if !isRemnant(v) {
+			continue
+		}
+		if !durable.Covers(v.Dot) {
+			// After a power loss this node could have its share again, and go on counting. If the peers had dropped the
+			// remnant by then, the removed count would come back.
 			continue
 		}
 		p := partOf(v)
@@ -122,7 +127,10 @@ func trimRemnant(v *version.Version, p *part, actor version.Actor, clock version
 		all = append(all, amounts([]share{p.share})...)
 	}
 	n := len(all)
-	own := func(a amount) bool { return a.actor == actor || bug.On(bug.TrimOthers) }
+
+	// An actor drops only its own amounts. Another node may have missed the removal, and still count in its share.
+	// Without the amount in the remnant, the removed count would come back with that share.
+	own := func(a amount) bool { return a.actor == actor }
 	seen = latestAmounts(slices.DeleteFunc(all, own), nil, clock)
 	minter := v.Dot.Actor
 	pins := minter.Node == actor.Node || slices.ContainsFunc(seen, func(a amount) bool { return a.actor == minter })

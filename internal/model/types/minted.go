@@ -3,7 +3,6 @@ package types
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -17,9 +16,11 @@ func IsMintedIn(set version.Siblings, node id.Node, start uint64) bool {
 		if isOther(v.Dot.Actor) {
 			return false
 		}
-		if v.Kind != version.Count || bug.On(bug.CarryOldAmounts) {
+		if v.Kind != version.Count {
 			continue
 		}
+		// A new share can carry amounts from an old disk. The counter may have been deleted since, and its tombstone
+		// removed. If the share counted as new, the node would bring the deleted count back to the owners.
 		if slices.ContainsFunc(partOf(v).share.carried, func(a amount) bool { return isOther(a.actor) }) {
 			return false
 		}

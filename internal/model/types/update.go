@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -198,11 +197,15 @@ func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
 		return expire(set, s), contract.CodeOK
 	}
 	r, code := u.changeFields(set, s)
-	if code != contract.CodeOK || s.Expires == 0 || bug.On(bug.ChangeDropsTTL) {
+	if code != contract.CodeOK || s.Expires == 0 {
 		return r, code
 	}
+
+	// The change and its TTL are one write. If the TTL needed a second request, a client that fails between the two
+	// would leave a key that never expires.
 	if withTTL := expire(r.Set, s); withTTL.Number > 0 {
-		r.Set, r.Delta = withTTL.Set, withTTL.Delta
+		r.Set = withTTL.Set
+		r.Delta = withTTL.Delta
 	}
 	return r, code
 }
@@ -301,13 +304,17 @@ func (w *writer) change(c *Change) (number int64, code contract.Code) {
 	case Add:
 		return w.count(f, &p, sum, c.Number)
 	case Put:
-		p.hasText, p.text = true, c.Value
+		p.hasText = true
+		p.text = c.Value
 		w.replace(f, &p)
 		if !exists {
 			number = 1
 		}
 	case Remove:
-		if exists || len(f.hidden) > 0 && !bug.On(bug.RemovalSkipsHidden) {
+		// A field that has expired here is removed too. Another node may have extended the TTL, and the field would
+		// come back when that extension arrives.
+		isHidden := len(f.hidden) > 0
+		if exists || isHidden {
 			w.replace(f, &p)
 		}
 		if exists {

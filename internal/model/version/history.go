@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sort"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // History has the latest writes of a key that a node has heard of, whether or not it has stored them. A gap in it costs only
@@ -99,7 +97,8 @@ func (h *History) Between(from, to Clock) (writes []*Written) {
 func (h *History) Merge(m *Mutable, s *Summary) (c Change, ok bool) {
 	sum := m.sum // becomes that of the other set
 	for _, t := range touchedBy(append(h.Between(m.clock, s.Clock), h.Between(s.Clock, m.clock)...)) {
-		isHere, isThere := m.Find(t.dot) != nil, h.isLeft(t.dot, s.Clock)
+		isHere := m.Find(t.dot) != nil
+		isThere := h.isLeft(t.dot, s.Clock)
 		switch {
 		case isHere == isThere:
 		case isHere:
@@ -114,7 +113,11 @@ func (h *History) Merge(m *Mutable, s *Summary) (c Change, ok bool) {
 			c.Added = append(c.Added, *t.version)
 		}
 	}
-	return c, sum == s.Sum || bug.On(bug.SummaryUnchecked)
+
+	// The sums differ if the history lacks a write, such as the removal of a member. This node would then take a clock
+	// that covers the removal, and still keep the member.
+	explainsAll := sum == s.Sum
+	return c, explainsAll
 }
 
 // isLeft reports whether a set with this clock should have a version: it has seen the version, and no write that has removed it.
