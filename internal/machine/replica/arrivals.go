@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -87,14 +86,22 @@ func (a *arrivals) latest() core.Arrival {
 
 // continues reports whether the entries have all changes of a collection after a place.
 func (a *arrivals) continues(c core.Collection, at core.Arrival) bool {
-	if at.Number < a.base || a.floors != nil && at.Number < a.floors[c.Position()%floors] && !bug.On(bug.WatchBelowFloor) {
+	if at.Number < a.base {
 		return false
 	}
-	i := slices.IndexFunc(a.runs, func(r run) bool { return r.start == at.Run })
-	switch {
-	case at == core.Arrival{}, bug.On(bug.WatchAnyRun):
+	belowFloor := a.floors != nil && at.Number < a.floors[c.Position()%floors]
+	if belowFloor {
+		// A later tombstone was removed with its entry. The watcher could miss that delete, and keep the row.
+		return false
+	}
+	if at == (core.Arrival{}) {
 		return true
-	case i >= 0 && i+1 < len(a.runs):
+	}
+
+	// A number counts only with the start that has given it out. A node that goes back to an older state of its disk
+	// gives the same numbers to other changes, and the watcher would skip these.
+	i := slices.IndexFunc(a.runs, func(r run) bool { return r.start == at.Run })
+	if i >= 0 && i+1 < len(a.runs) {
 		return at.Number < a.runs[i+1].first
 	}
 	return i >= 0 && at.Number <= a.last
@@ -102,8 +109,13 @@ func (a *arrivals) continues(c core.Collection, at core.Arrival) bool {
 
 // resumes reports whether the sender of m can continue here.
 func (a *arrivals) resumes(m *core.Follow) bool {
+	if !m.Continues || !a.continues(m.Collection, m.After) {
+		return false
+	}
+	// A comparison has relied on this node's changes up to m.Reached. An older copy of the disk can fit the cursor and
+	// still lack some of them. The watcher would then keep rows that differ from those of its new source.
 	reached := core.Arrival{Run: m.After.Run, Number: max(m.After.Number, m.Reached)}
-	return m.Continues && a.continues(m.Collection, m.After) && (a.continues(m.Collection, reached) || bug.On(bug.StandbyGoesBack))
+	return a.continues(m.Collection, reached)
 }
 
 // arrivalsOf returns the arrivals of a partition. If they are lost, it begins to build the index again.
@@ -200,11 +212,15 @@ func (r *Replica) raiseFloor(p ring.Partition, a *arrivals, collection ring.Posi
 // resetWatchers resets all watchers of a partition, after a change that has no entry.
 func (r *Replica) resetWatchers(p ring.Partition, out *core.Out) {
 	a := r.arrivalsOf(p, out)
-	if a.baseIsNew || !r.HasRowIndex(p) || bug.On(bug.WatchAfterLoss) {
+	if a.baseIsNew || !r.HasRowIndex(p) {
 		return
 	}
+
+	// Rows that are copied, restored, moved away or lost get no numbers, so a watcher that continued would miss these
+	// changes. A base above all cursors makes each watcher list the rows again.
 	r.useNumber(p, a, out)
-	a.base, a.baseIsNew = a.last, true
+	a.base = a.last
+	a.baseIsNew = true
 	r.writeHistory(p, a, out)
 }
 
@@ -216,19 +232,21 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		return nil, 0
 	}
 	r.rows.prefixes.watch(now, m, a.last)
-	answer, a.baseIsNew = &core.Followed{Through: m.After, Full: !r.HasSpace()}, false
+	answer = &core.Followed{Through: m.After, Full: !r.HasSpace()}
+	a.baseIsNew = false
 	rows, lists, reset := a.rowsFor(m)
 	resends := len(m.Keys) > 0 && !lists
-	switch root, _ := r.Content(p); {
+	root, _ := r.Content(p)
+	switch {
 	case m.Compares():
-		// Roots do not show whose data was dropped. This node must not have dropped what the source has yet to report.
-		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextExpiry || bug.On(bug.CompareWithoutEnds))
-		answer.Current = answer.Current && root != core.TreeHash{}
+		answer.Through = a.latest()
+		answer.Current = equalsSource(now, root, m)
 		if !answer.Current && m.Survey != core.NoSurvey {
 			r.survey(now, p, m, answer, out)
 		}
 	case reset:
-		answer.Reset, answer.Through = true, a.latest()
+		answer.Reset = true
+		answer.Through = a.latest()
 		r.followList(rows, answer, out)
 	case lists:
 		r.followList(rows, answer, out)
@@ -237,8 +255,11 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 	case m.After.Number < a.last:
 		r.followChanges(p, m, answer, out)
 	}
-	if !m.Compares() && !resends && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
-		answer.Through, answer.Current, answer.NextExpiry = a.latest(), true, r.due.expiries[int(p)/r.config.Shards]
+	sentAll := len(answer.Listed) == 0 && answer.Through.Number >= a.last
+	if !m.Compares() && !resends && sentAll {
+		answer.Through = a.latest()
+		answer.Current = true
+		answer.NextExpiry = r.due.expiries[int(p)/r.config.Shards]
 		answer.Root, _ = r.Content(p)
 	}
 	if a.changedIn > r.rows.durable {
@@ -248,6 +269,17 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		return nil, 0
 	}
 	return answer, batch
+}
+
+// equalsSource reports whether this node's root shows that it has the same rows as the source of a watcher.
+func equalsSource(now core.Now, root core.TreeHash, m *core.Follow) bool {
+	mayHaveDropped := int64(now.Wall) >= m.NextExpiry
+	if mayHaveDropped {
+		// Roots do not show whose data was dropped. This node may have dropped an expired row that the source has yet
+		// to report. If the watcher then moved here, it would never hear of that expiry.
+		return false
+	}
+	return root == m.Root && root != core.TreeHash{}
 }
 
 // rowsFor returns the rows that a watcher asks about, whether it gets a list of them, and whether that begins anew. a is nil if

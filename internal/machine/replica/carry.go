@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -19,22 +18,15 @@ const scanKeysBytes = 1 << 20
 // with a hint record for each key whose whole content the node has written since its process started. When the node has
 // started again with an empty store, it delivers these hints to the owners of the keys.
 //
-// All other keys stay behind. Their older versions may have been deleted since, and the tombstones removed. Nor can the new versions
-// go alone, because the key's clock does not say which version has replaced what: the owners would drop a value and never get the
-// version that has replaced it (scenario carry-own-versions).
-//
 // After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted, and the tombstones removed.
 func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]core.Write) error) error {
-	if bug.On(bug.DropNewWrites) {
-		return nil
-	}
+	// The node has acknowledged writes since its start. They would lose a copy, perhaps the only one, with the old store.
 	return ScanKeys(old, func(items []core.Item) error {
 		var batch []core.Write
 		for _, item := range items {
-			if bug.On(bug.CarryOwnVersions) {
-				isOlder := func(v version.Version) bool { return v.Dot.Actor.Epoch.Start != start }
-				item.Set = version.Siblings{Clock: item.Set.Clock, Versions: slices.DeleteFunc(item.Set.Versions, isOlder)}
-			}
+			// A key with older versions stays behind. These may have been deleted since, and the tombstones removed.
+			// Nor can its new versions go alone, because the clock does not say which version has replaced what: the
+			// owners would drop a value and never get the version that has replaced it (scenario carry-own-versions).
 			if types.IsMintedIn(item.Set, self, start) {
 				batch = appendCarriedHint(batch, item, layouts)
 			}
@@ -48,7 +40,8 @@ func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layou
 
 // appendCarriedHint appends the writes that store a key as a hint for all its owners.
 func appendCarriedHint(batch []core.Write, item core.Item, layouts []*ring.Layout) []core.Write {
-	hint, at := record{set: item.Set}, item.Key.Position()
+	hint := record{set: item.Set}
+	at := item.Key.Position()
 	for _, l := range layouts {
 		for _, n := range l.Owners(l.At(at)) {
 			hint.owners = withOwner(hint.owners, n, func(o *core.HintOwner) { o.Data = true })
@@ -56,7 +49,9 @@ func appendCarriedHint(batch []core.Write, item core.Item, layouts []*ring.Layou
 	}
 	stored, _ := hint.encode()
 	batch = append(batch, core.Write{Key: item.Key.Hint(), Value: stored})
-	if core.IsRowRecord(item.Key.Data()) && len(layouts) > 0 && !bug.On(bug.CarryWithoutIndex) {
+	if core.IsRowRecord(item.Key.Data()) && len(layouts) > 0 {
+		// The new store must build its index of rows for this hint. Otherwise a get would find the row, and a range
+		// would miss it.
 		batch = append(batch, core.Write{Key: core.ReindexKey(layouts[0].At(at))})
 	}
 	return batch

@@ -4,31 +4,35 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // listCollections is List for the collections of a partition. It reads one record of each.
 func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out) (page core.Page, batch uint64) {
-	search, storeKey := collectionSearch{&r.rows.trees, p, replicaEntry, string(m.Prefix)}, core.Key.Data
+	search := collectionSearch{&r.rows.trees, p, replicaEntry, string(m.Prefix)}
+	storeKey := core.Key.Data
 	if m.Hints {
-		search.kind, storeKey = hintEntry, core.Key.Hint
+		search.kind = hintEntry
+		storeKey = core.Key.Hint
 	}
-	for after, limit := m.After, m.Bounded().Limit; out.Failed == nil; after = page.Through {
+	limit := m.Bounded().Limit
+	for after := m.After; out.Failed == nil; after = page.Through {
 		row, err := search.next(after.Collection())
 		if !r.checkIndex(p, err, out) {
 			break
 		}
-		if page.Done = row.IsZero(); page.Done || len(page.Items) == limit.Keys || limit.Bytes <= 0 {
+		page.Done = row.IsZero()
+		isFull := len(page.Items) == limit.Keys || limit.Bytes <= 0
+		if page.Done || isFull {
 			break
 		}
 		// The set is empty if the entry has no record. The collection is still listed, because it may have other rows.
 		rec, _, pending, _ := r.load(storeKey(row), out)
 		page.Through = row
-		if bug.On(bug.CollectionsWithoutTombstones) && len(rec.set.Live()) == 0 {
-			continue
-		}
+
+		// A deleted last row is sent too. Otherwise the list would lack a collection that still has earlier rows, or
+		// show an empty one because another owner has missed the delete.
 		item := core.Item{Key: row, Set: rec.set}
 		if !m.Data {
 			item.Set = rec.set.Shape()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -70,7 +69,11 @@ func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out
 func (r *Replica) isNew(c *core.Copy, own []keyedRecord) bool {
 	_, found := slices.BinarySearchFunc(own, c.Key.Data(), func(e keyedRecord, k []byte) int { return bytes.Compare(e.key, k) })
 	found = found || r.store.cache.find(c.Key.Data()) != nil || r.store.large.find(c.Key.Data()) != nil
-	return c.Record != nil && (!found || bug.On(bug.IngestOverLocal)) && r.dropped(c.Key).IsEmpty()
+	if found {
+		// An ingest replaces a record without a merge. It would undo a write or delete that this node has acknowledged.
+		return false
+	}
+	return c.Record != nil && r.dropped(c.Key).IsEmpty()
 }
 
 // ingest adds records to out.Ingest. The batch removes the saved tree, and has their entries of the due index and of the
@@ -79,14 +82,16 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 	invariant.Require(len(out.Ingest) == 0, "a batch has one ingest")
 	r.ingested = r.trees.partitionAt(copies[0].Key.Position())
 	if pt := r.trees.find(r.ingested); pt != nil {
-		pt.ingesting = !bug.On(bug.TreeBeforeIngest)
+		// The tree is not saved until the ingest is durable. After a crash it could otherwise have keys that the store
+		// has lost, and peers with an equal tree would never send them.
+		pt.ingesting = true
 	}
 	for _, c := range copies {
 		dataKey := c.Key.Data()
 		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
-		if !bug.On(bug.MissingOutlivesIngest) {
-			r.store.missing.remove(dataKey)
-		}
+
+		// An earlier read may have noted the key as missing. Later reads would go on answering without it.
+		r.store.missing.remove(dataKey)
 		r.updateTree(dataKey, record{}, record{set: c.Set}, out)
 		r.updateDue(dataKey, &record{}, &record{set: c.Set}, out)
 		r.updateRows(dataKey, record{}, record{set: c.Set}, out)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -251,15 +250,12 @@ func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes i
 	after.set = expiry.Drop(rec.set, until)
 	r.due.dropped++
 	if core.IsHintKey(storeKey) {
-		// The hint stays, because its owner may still have what the value replaced (scenario expired-hint).
-		if bug.On(bug.RemoveEndedHints) {
-			after.owners = nil
-		}
+		// The hint stays, because its owner may still have what the value replaced. Without the hint, that owner would
+		// go on showing the older value (scenario expired-hint).
 		r.putHint(core.KeyAt(storeKey), rec, after, out)
 	} else {
-		for i := 0; bug.On(bug.DropWithoutMark) && i < len(after.set.Versions); i++ {
-			after.set.Versions[i].Dropped, after.set.Versions[i].Expires = false, 0
-		}
+		// The versions stay, marked as dropped. Without the mark a read would show an empty value, and a whole copy
+		// from a peer would be refused as other data for the same dot.
 		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
 		r.unwatched(func() { r.put(storeKey, rec, after, out) })
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -281,14 +280,16 @@ func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (b
 	}
 	after := before
 	lost := r.detectLostData(before, m.Set.Clock)
-	if i, known := findOwner(before.owners, m.Owner); !lost && known && before.owners[i].Data && before.set.Covers(m.Set) {
+	i, known := findOwner(before.owners, m.Owner)
+	hasDataForOwner := known && before.owners[i].Data
+	if !lost && hasDataForOwner && before.set.Covers(m.Set) {
 		return batch, 0
 	}
+
+	// A merge can end the record's epoch, but never takes one from the clock. A late hint may lack the last dots of that
+	// epoch, and this node would mint one of them again for another value.
 	if lost {
 		after.epoch = version.Epoch{}
-	}
-	if bug.On(bug.EpochFromMerge) && after.epoch.IsZero() {
-		after.epoch = r.epochIn(merged.Clock)
 	}
 	after.set = merged
 	after.owners = withOwner(before.owners, m.Owner, func(o *core.HintOwner) { o.Data = true })
@@ -464,20 +465,20 @@ func (r *Replica) storedHint(key core.Key, n id.Node, set version.Siblings, out 
 	if !ok {
 		return record{}, false
 	}
-	return rec, set.Stores(required) || bug.On(bug.StaleHintAck)
+	// The hint may have got a newer version since set was sent. If the acknowledgement of the older set removed the
+	// hint, that version would never be delivered.
+	return rec, set.Stores(required)
 }
 
 // ExpireMarkers removes the key's markers that have reached the given age. Their owners
-// may still lack writes, so anti-entropy compares the partition first. Siblings never
-// expire (scenario expired-hint).
+// may still lack writes, so anti-entropy compares the partition first.
 func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, out *core.Out) {
 	rec, _, ok := r.getHint(key, out)
 	if !ok {
 		return
 	}
 	for _, o := range rec.owners {
-		expired := o.Expired(now, age)
-		if !expired && !bug.On(bug.HintsExpire) {
+		if !o.Expired(now, age) {
 			continue
 		}
 		current, _, ok := r.getHint(key, out)
@@ -485,8 +486,9 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, o
 			return
 		}
 		r.reduceHint(key, current, o.Node, func(o *core.HintOwner) {
+			// Only the marker expires. The siblings of a hint stay, because they may be the only copy of an
+			// acknowledged write (scenario expired-hint).
 			o.Since = 0
-			o.Data = o.Data && !bug.On(bug.HintsExpire)
 		}, out)
 		r.hints.report.Expired++
 		r.hints.markDirty(r.hints.partitionOf(key))
@@ -496,11 +498,10 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, o
 // reduceHint removes data or a marker of owner n from a hint. The smaller hint always
 // has space. It stays as it is if a damaged tally names too many other owners.
 func (r *Replica) reduceHint(key core.Key, before record, n id.Node, change func(o *core.HintOwner), out *core.Out) {
+	// All owners share one record, whose set stays while another owner needs it. If the set went with one owner, the
+	// others would not get it, and the record's actor would lose its counter and mint a dot again.
 	after := before
 	after.owners = withOwner(before.owners, n, change)
-	if bug.On(bug.TwoHintRecords) {
-		after.set = version.Siblings{}
-	}
 	why := r.putHint(key, before, after, out)
 	invariant.Check(why == 0 || r.hints.tooManyOwners(r.hints.partitionOf(key), after.owners), "a smaller hint needs no more space")
 }

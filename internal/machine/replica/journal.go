@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -69,15 +68,16 @@ func (r *Replica) logChange(p ring.Partition, pt *partitionTree, c merkle.Change
 	if pt.changedIn == 0 {
 		pt.changedIn = j.lap
 	}
-	if bug.On(bug.JournalOnlyLeaves) {
-		c.Offset = merkle.SpanAt(c.Offset, 0).First
-	}
+
+	// The record has the key's exact offset. With only its leaf, the cells of a replayed tree would point anti-entropy
+	// to the wrong keys.
 	b := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(j.write.Value, uint16(p)), c.Offset)
 	j.write.Value = c.By.AppendBinary(append(b, byte(c.Keys)))
 	j.changes++
 	j.bytes += changeBytes
 	if j.index >= len(out.Writes) || !bytes.Equal(out.Writes[j.index].Key, j.write.Key) {
-		j.index, out.Writes = len(out.Writes), append(out.Writes, core.Write{})
+		j.index = len(out.Writes)
+		out.Writes = append(out.Writes, core.Write{})
 	}
 	out.Writes[j.index] = j.write
 }
@@ -85,17 +85,19 @@ func (r *Replica) logChange(p ring.Partition, pt *partitionTree, c merkle.Change
 // beginRecord begins the record of a batch, and a new lap if that is due.
 func (r *Replica) beginRecord(out *core.Out) {
 	j := &r.journal
-	refreshed := j.refreshed == len(r.trees.partitions) || bug.On(bug.JournalOverwritten)
-	if refreshed && j.bytes >= max(r.config.JournalBytes, j.checkpointBytes) {
+
+	// A new lap overwrites the lap before this one, so it waits until no checkpoint needs those changes. Otherwise the
+	// tree of a quiet partition would lack its last writes after a crash.
+	refreshed := j.refreshed == len(r.trees.partitions)
+	isFull := j.bytes >= max(r.config.JournalBytes, j.checkpointBytes)
+	if refreshed && isFull {
 		*j = journal{allowed: j.allowed, lap: j.lap + 1}
 	}
 	key := core.JournalKey{Shards: r.config.Shards, Shard: r.config.Shard, Half: int(j.lap % 2), Record: j.records}
 	j.write = core.Write{Key: key.Bytes(), Value: r.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
 	j.records++
 	j.bytes += recordBytes
-	if !bug.On(bug.JournalOverwritten) {
-		r.refreshNext(out)
-	}
+	r.refreshNext(out)
 }
 
 // refreshNext gives a checkpoint to the next tree that has none, or that needs the previous lap.

@@ -3,7 +3,6 @@ package replica
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -16,14 +15,18 @@ const keptExpired = 8
 // withFewExpired returns the set without the siblings that have expired, if there are more than keptExpired. An update
 // has read a quorum, and decides by that what it replaces.
 func withFewExpired(set version.Siblings, w *core.LocalWrite) version.Siblings {
-	few := len(set.Versions) <= keptExpired && !bug.On(bug.RemoveEndedAtOnce)
-	if few || w.Update != nil || !w.ReplaceExpired || bug.On(bug.KeepEndedSiblings) {
+	if w.Update != nil || !w.ReplaceExpired || len(set.Versions) <= keptExpired {
 		return set
 	}
-	if rest := expiry.WithoutExpired(set, w.Wall); len(set.Versions)-len(rest.Versions) > keptExpired || bug.On(bug.RemoveEndedAtOnce) {
-		return rest
+	rest := expiry.WithoutExpired(set, w.Wall)
+	expired := len(set.Versions) - len(rest.Versions)
+	if expired <= keptExpired {
+		// Another owner may have extended or removed the TTL of such a sibling. If this write replaced the sibling,
+		// that owner would lose a value that has not expired.
+		return set
 	}
-	return set
+	// Without a limit, puts with short TTLs would pile up siblings until the key refuses writes.
+	return rest
 }
 
 // nameLives lets a put begin a new life even if it is stored as a count, and so a set or map that is restored.

@@ -3,7 +3,6 @@ package replica
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -30,10 +29,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if w.Overwrite {
 		context = rec.set.Clock.Join(context)
 	}
-	epoch := rec.epoch
-	if epoch.Start != r.config.Start && (epoch.IsZero() || !bug.On(bug.ContinueEpoch)) || r.detectLostData(rec, context) {
-		epoch = r.freshEpoch(rec.set.Clock, context)
-	}
+	epoch := r.epochFor(&rec, context)
 	invariant.Require(epoch.Start == r.config.Start, "a node mints only in an epoch of its present start")
 	rec.set = withFewExpired(rec.set, &w)
 	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
@@ -49,14 +45,17 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		return r.applyUpdate(rec, known, actor, &w)
 	}
 	nameLives(&w, known, actor)
-	if bug.On(bug.DeleteHalf) && w.Write.Tombstone && known.CountParts() > 1 {
-		context = version.DotsOf(known.Versions[:len(known.Versions)/2])
-	}
-	if known.HasCounts() && !bug.On(bug.ForgetCounts) {
+	if known.HasCounts() {
+		// The write records how much of each node's share it has seen. Otherwise a concurrent increment would bring
+		// the whole replaced count back.
 		writes := types.Replace(known, context, w.Write)
-		w.Write, w.More = writes[0], append(writes[1:], w.More...)
+		w.Write = writes[0]
+		w.More = append(writes[1:], w.More...)
 	}
-	set, dot := r.mint(rec.set, context, actor, w.Write)
+
+	// One version replaces all that the context covers. So no owner can get a part of the delete of a set, and show
+	// the other members.
+	set, dot := mintVersion(rec.set, context, actor, w.Write)
 	invariant.Require(dot.Counter > max(rec.set.Clock.Max(actor), context.Max(actor)), "a new dot is above the stored clock and the context")
 	var others version.Clock // the dots of w.More
 	if len(w.More) > 0 {
@@ -65,20 +64,33 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		others = version.RangeClock(actor, first, len(w.More))
 	}
 	set = expiry.KeepExpiries(set, known)
-	rec.epoch, rec.set = epoch, set
+	rec.epoch = epoch
+	rec.set = set
+
 	var seen version.Clock
-	switch {
-	case w.Overwrite && bug.On(bug.OverwriteOwnDot):
-		seen = others.With(dot)
-	case w.Overwrite, bug.On(bug.ContextCoversUnseen):
-		seen = set.Clock // it includes the context of the request
-	default:
+	if w.Overwrite {
+		// The whole clock covers the request's context and what the overwrite has replaced. An owner that has missed
+		// the overwrite would otherwise keep the old value when the client deletes the new one.
+		seen = set.Clock
+	} else {
+		// The stored clock may cover siblings that the client has not read. Its next write would delete them.
 		seen = context.Join(others).With(dot)
 	}
 	if invariant.Checking() {
 		checkMinted(&w, set, dot, seen)
 	}
 	return rec, core.LocalResult{Code: core.CodeOK, Context: seen, Previous: known}
+}
+
+// epochFor returns the epoch in which this node mints the next version of a record.
+func (r *Replica) epochFor(rec *record, context version.Clock) version.Epoch {
+	// The disk may lack the last dots of an earlier start, after a crash or because it is an old copy. Continuing that
+	// epoch would give two versions the same dot, and one of them would be lost.
+	isOfThisStart := rec.epoch.Start == r.config.Start
+	if !isOfThisStart || r.detectLostData(*rec, context) {
+		return r.freshEpoch(rec.set.Clock, context)
+	}
+	return rec.epoch
 }
 
 // checkMinted asserts the rules for contexts. set is the result of w, dot its first version, and seen the context that
@@ -96,7 +108,10 @@ func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen
 
 // applyUpdate is applyWrite for a change of a counter, set or map.
 func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	if w.ClockCode > core.CodeOK && expiry.DependsOnTime(known) && !w.Tie.AgreesOn(known) && !bug.On(bug.ChangeByWrongClock) {
+	distrustsClock := w.ClockCode > core.CodeOK
+	if distrustsClock && expiry.DependsOnTime(known) && !w.Tie.AgreesOn(known) {
+		// A clock that is ahead would take a live key for expired, and begin it again without its content. A clock that
+		// is behind would add to a key that has expired.
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
 	if w.Update.IsTransaction() {
@@ -116,27 +131,22 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	if before := known.Clock.Max(actor); len(w.For) == 0 && result.Set.Clock.Max(actor) > before {
 		durable := func() version.Clock { return r.store.durableClock(w.Key.Data(), rec.set.Clock) }
 		if set, trimmed := types.Trim(result.Set, actor, before, durable); trimmed {
-			result.Set, result.Delta = set, version.Siblings{} // without a delta the owners get the whole set
+			result.Set = set
+			result.Delta = version.Siblings{} // without a delta the owners get the whole set
 		}
 	}
 	r.eviction.evictions.ByWrites += uint64(result.Evicted)
-	rec.epoch, rec.set = actor.Epoch, result.Set
+	rec.epoch = actor.Epoch
+	rec.set = result.Set
 	return rec, core.LocalResult{Code: core.CodeOK, Delta: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }
 
-// mint adds a version to a set, as Siblings.Put does. The rest are seeded bugs.
-func (r *Replica) mint(set version.Siblings, context version.Clock, a version.Actor, w version.Write) (version.Siblings, version.Dot) {
-	if bug.On(bug.EqualDots) { // plain vector clocks: only the client's context determines the dot
-		fresh, dot := version.Siblings{Clock: context}.Put(version.Clock{}, a, w)
-		if merged, err := version.Merge(set, fresh); err == nil {
-			fresh = merged
-		}
-		return fresh, dot
-	}
-	if bug.On(bug.ContextNotJoined) {
-		after, dot := set.Put(context, a, w)
-		return version.Siblings{Clock: set.Clock.With(dot), Versions: after.Versions}, dot
-	}
+// mintVersion adds a version to a set, and removes the versions that the context covers.
+func mintVersion(set version.Siblings, context version.Clock, a version.Actor, w version.Write) (version.Siblings, version.Dot) {
+	// The new dot is above the stored clock as well as the context. Otherwise two puts without a context would get the
+	// same dot, and one would be lost.
+	//
+	// The context becomes a part of the clock. Otherwise a value that arrives here after its delete would stay.
 	return set.Put(context, a, w)
 }
 
@@ -151,7 +161,11 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
-		if expiry.CountUnexpired(after, w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxExpired+parts {
+
+		// Expired siblings have a higher limit of their own. Otherwise many puts with a short TTL would leave a key
+		// that reads as deleted, and refuses the next put.
+		unexpired := expiry.CountUnexpired(after, w.Wall) - parts
+		if unexpired > id.MaxSiblings || n > maxExpired+parts {
 			return core.CodeTooManySiblings
 		}
 	}
@@ -168,21 +182,25 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	return core.CodeOK
 }
 
-// overfillsClock reports whether a write adds an entry to a clock that is too long for it. Removals never do, nor do writes
-// that replace all data. So a client can always read the key, and then replace or delete what it has read.
+// overfillsClock reports whether a write adds an entry to a clock that is too long for it.
 func overfillsClock(before, after version.Siblings, w *core.LocalWrite) bool {
 	if after.Clock.Len() <= max(id.MaxClockEntries, before.Clock.Len()) {
 		return false
 	}
-	onlyRemoves := !adds(w) && !bug.On(bug.LimitRemovals)
-	keepsData := slices.ContainsFunc(after.Versions, func(v version.Version) bool { return v.IsLive() && before.Clock.Covers(v.Dot) })
-	if onlyRemoves || !keepsData {
+	if !adds(w) {
+		// If the limit refused removals, a client could never shrink a key whose clock is full.
 		return false
 	}
-	if w.Update == nil || bug.On(bug.LimitUsedEntries) {
+	keepsData := slices.ContainsFunc(after.Versions, func(v version.Version) bool { return v.IsLive() && before.Clock.Covers(v.Dot) })
+	if !keepsData {
+		// A client can always read the key, and then replace all that it has read.
+		return false
+	}
+	if w.Update == nil {
 		return true
 	}
 	// An entry with a version stays as long as its member, field or share, and these have their own limits.
+	// If such entries counted, a set that has gained members in many starts would refuse additions after the next one.
 	unused := before.Unused()
 	return unused >= id.MaxClockEntries && after.Unused() > unused
 }

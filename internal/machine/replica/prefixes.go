@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -102,9 +101,8 @@ func (l *prefixLogs) matching(row core.Key) iter.Seq2[[]byte, *prefixLog] {
 func (l *prefixLogs) note(row core.Key, entry core.Write) {
 	for _, log := range l.matching(row) {
 		if len(log.entries) == prefixChanges {
-			if !bug.On(bug.PrefixLogOverflows) {
-				log.since = numberOfEntry(log.entries[0])
-			}
+			// The log drops its oldest change, and then serves only watchers that have it. The others would miss it.
+			log.since = numberOfEntry(log.entries[0])
 			log.entries = slices.Delete(log.entries, 0, 1)
 		}
 		log.entries = append(log.entries, core.Write{Key: entry.Key, Value: slices.Clone(entry.Value)})

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -24,7 +23,9 @@ func (r *Replica) findEarlier(rec record, w *core.LocalWrite) (_ record, minted 
 		if merged, err = version.Merge(rec.set, w.Known.Without(r.dropped(w.Key))); err != nil {
 			return rec, minted, false // applyWrite reports it
 		}
-		if !merged.IsEmpty() && !bug.On(bug.RepeatReplaced) {
+		if !merged.IsEmpty() {
+			// Another client may have replaced the version of the first execution. Owners remember the IDs of such
+			// writes, because a second execution would bring the replaced value back.
 			minted.replaced = core.JoinReplaced(w.Replaced, r.FindReplaced(w.Key, w.Write.ID, merged.Clock))
 		}
 	}
@@ -75,10 +76,6 @@ func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, 
 
 // repeatedContext returns the context for a repeated write.
 //
-// It covers the versions of the write, also those that were replaced. Otherwise a read with this context could return
-// what the key had before the write (scenario repeat-context). A change of a counter, set or map can have many versions,
-// and owners remember only some. If one was replaced, the context is the whole clock, as at the first execution.
-//
 // The context of a repeated overwrite must not cover more than the first one did. Its
 // request has the clock of a new quorum read, and the stored clock may cover versions
 // that were written since. The client has not seen these versions, so its next write
@@ -87,8 +84,12 @@ func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, 
 // context is the whole clock (scenario overwrite-context).
 func repeatedContext(w *core.LocalWrite, set version.Siblings, minted earlierVersions) version.Clock {
 	own := minted.left
-	if minted.replaced != nil && !bug.On(bug.RepeatWithoutDot) {
+	if minted.replaced != nil {
+		// The context also covers the versions of the write that were replaced. Otherwise a read with this context could
+		// return what the key had before the write (scenario repeat-context).
 		if w.Update != nil {
+			// A change of a counter, set or map can have many versions, and owners remember only some. So the context is
+			// the whole clock, as at the first execution.
 			return w.Context.Join(set.Clock)
 		}
 		own = own.Join(*minted.replaced)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -131,12 +130,13 @@ func (j *Journals) Tree(p ring.Partition, saved []byte) (tree *merkle.Tree, bits
 	}
 	name := journalName{shards, int(p) % shards}
 	if j.Damaged || j.gaps[name] {
+		// The lost record may have had a write of this partition. The tree would lack it, and equal the tree of an owner
+		// that has missed the write, so that owner would not be repaired.
 		return nil, 0, ErrJournalGap
 	}
+
+	// The checkpoint has the changes before this place already. If it got them again, the tree would not match the data.
 	from := journalPlace{decodeLap(saved[4:]), binary.BigEndian.Uint32(saved[4+lapBytes:])}
-	if bug.On(bug.ReplayWholeLap) {
-		from.change = 0
-	}
 	for _, ref := range j.changes[name][p] {
 		if c, at := j.change(ref); at.isFrom(from) {
 			tree.Apply(c)

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
-	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -125,11 +123,11 @@ func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch
 	return rec.set, batch
 }
 
+// readRecord returns the record of a key, and the batch that must be durable before an answer shows it.
 func (r *Replica) readRecord(key core.Key, out *core.Out) (record, uint64) {
 	rec, _, batch, _ := r.load(key.Data(), out)
-	if bug.On(bug.ReadUndurable) {
-		return rec, 0
-	}
+
+	// If the answer did not wait for the batch, a client could read a value that no node has after a power loss.
 	return rec, batch
 }
 
@@ -168,13 +166,19 @@ func (r *Replica) Complete(key core.Key, set version.Siblings, digest uint64, ou
 	}
 	stored, _ := r.Read(key, out)
 	whole, err := version.Merge(stored, set)
-	return whole, err == nil && (core.DigestOf(whole) == digest || bug.On(bug.DifferenceUnchecked))
+	if err != nil {
+		return whole, false
+	}
+	// This replica may have missed the value to which the difference belongs, or dropped its data. It would then vote
+	// for a write that it stores only in part, and the value would have fewer than W copies.
+	return whole, core.DigestOf(whole) == digest
 }
 
 // merge merges a set into the record that a key has. batch makes that record durable.
 func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
 	set = set.Without(r.dropped(key))
-	dataKey, had := key.Data(), rec.set
+	dataKey := key.Data()
+	had := rec.set
 	merged, err := version.Merge(had, set)
 	if err != nil {
 		r.Conflict()
@@ -182,9 +186,8 @@ func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Sibl
 	}
 	lost := r.detectLostData(rec, set.Clock)
 	if !lost && rec.set.Covers(set) {
-		if bug.On(bug.NoopAtOnce) {
-			return 0, 0
-		}
+		// Nothing changes, but the first copy of this set may not be durable yet. The acknowledgement waits for its
+		// batch, or a power loss could undo an acknowledged write.
 		return batch, 0
 	}
 	if !r.space.reserve(key, rec.set, merged) {
@@ -195,37 +198,22 @@ func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Sibl
 		invariant.Check(merged.Covers(set), "a replica covers each set that it acknowledges")
 	}
 	before := rec
+
+	// A merge can end the record's epoch, but never takes one from the clock. A late set may lack the last dots of that
+	// epoch, and this node would mint one of them again for another value.
 	if lost {
 		rec.epoch = version.Epoch{}
 	}
-	if bug.On(bug.EpochFromMerge) && rec.epoch.IsZero() {
-		rec.epoch = r.epochIn(merged.Clock)
-	}
 	rec.set = merged
-	if bug.On(bug.TreeSkipsApply) {
-		rec.hash, rec.due = merkle.Hash{}, nil
-		r.store.put(dataKey, rec, out)
-	} else {
-		r.put(dataKey, before, rec, out)
-	}
-	return r.pendingBatch(), 0
-}
 
-// epochIn returns an epoch of this start from a clock. Only bug.EpochFromMerge uses it.
-func (r *Replica) epochIn(c version.Clock) (e version.Epoch) {
-	for _, d := range c.Vector() {
-		if d.Actor.Node == r.config.Self && d.Actor.Epoch.Start == r.config.Start {
-			e = d.Actor.Epoch
-		}
-	}
-	return e
+	// put also updates the hash tree. Otherwise owners that differ could have equal trees, and would not be repaired.
+	r.put(dataKey, before, rec, out)
+	return r.pendingBatch(), 0
 }
 
 // pendingBatch returns the batch that makes the latest writes durable.
 func (r *Replica) pendingBatch() uint64 {
-	if bug.On(bug.SkipFsyncWait) {
-		return 0
-	}
+	// Acknowledgements wait for this batch. Otherwise W nodes could acknowledge a write, lose power, and all lack it.
 	return r.store.batch
 }
 
@@ -324,13 +312,16 @@ func (r *Replica) RemoveClockEntries(key core.Key, set version.Siblings, out *co
 	return unused
 }
 
-// putShortened stores a record with a shorter clock. If the record's own clock entry was
-// removed, its actor is removed too, because its counter would start again.
+// putShortened stores a record with a shorter clock.
 func (r *Replica) putShortened(dataKey []byte, rec record, shortened version.Siblings, out *core.Out) {
 	invariant.Require(len(shortened.Versions) == len(rec.set.Versions) && coversVersions(shortened), "a shortened clock still covers all versions of the key")
 	before := rec
 	rec.set = shortened
-	if own := (version.Actor{Node: r.config.Self, Epoch: rec.epoch}); rec.set.Clock.Max(own) == 0 && !bug.On(bug.PruneKeepsActor) {
+	own := version.Actor{Node: r.config.Self, Epoch: rec.epoch}
+	lostOwnEntry := rec.set.Clock.Max(own) == 0
+	if lostOwnEntry {
+		// The counter of this actor would start again. A new version would get a dot that was used before, and a clock
+		// that still covers that dot would delete the version.
 		rec.epoch = version.Epoch{}
 	}
 	r.put(dataKey, before, rec, out)

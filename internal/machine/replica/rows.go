@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -97,10 +96,15 @@ func entryOf(storeKey []byte) string {
 
 // updateOrder updates the tree for a change of a data record or hint record, if it is that of a row.
 func (r *Replica) updateOrder(storeKey []byte, before, after version.Siblings, out *core.Out) {
-	if before.IsEmpty() == after.IsEmpty() || !core.IsRowRecord(storeKey) || core.IsHintKey(storeKey) && bug.On(bug.RangeWithoutHints) {
+	addsOrRemoves := before.IsEmpty() != after.IsEmpty()
+	if !addsOrRemoves || !core.IsRowRecord(storeKey) {
 		return
 	}
-	p, change := r.hints.partitionAt(core.DataPosition(storeKey)), r.rows.trees.insert
+
+	// Hints are indexed too. While no owner can be reached, a row may be only in hints. A get would find it there, and a
+	// range would miss it.
+	p := r.hints.partitionAt(core.DataPosition(storeKey))
+	change := r.rows.trees.insert
 	if after.IsEmpty() {
 		change = r.rows.trees.remove
 	}
@@ -143,7 +147,8 @@ func (t *rowTrees) firstRows(p ring.Partition, of *core.RowRange, hints bool, mo
 
 // listRows is List for a range of rows.
 func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out *core.Out) (page core.Page, batch uint64) {
-	p, storeKey := r.hints.partitionAt(of.Collection.Position()), core.Key.Data
+	p := r.hints.partitionAt(of.Collection.Position())
+	storeKey := core.Key.Data
 	if hints {
 		storeKey = core.Key.Hint
 	}
@@ -158,7 +163,11 @@ func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out 
 		}
 		page.Through = row
 		rec, _, pending, _ := r.load(storeKey(row), out)
-		if batch = max(batch, pending); !rec.set.IsEmpty() && (!bug.On(bug.RangeWithoutTombstones) || len(rec.set.Live()) > 0) {
+		batch = max(batch, pending)
+
+		// The page has deleted rows too. Another owner may have missed the delete, and without the tombstone the merged
+		// range would show its row.
+		if !rec.set.IsEmpty() {
 			page.Items = append(page.Items, core.Item{Key: row, Set: rec.set})
 			limit.Bytes -= row.Len() + rec.set.Size()
 		}

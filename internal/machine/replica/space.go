@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -59,9 +58,10 @@ func (r *Replica) SpaceRefusals() uint64 { return r.space.refused }
 // has reports whether the given number of bytes may be stored.
 func (s *space) has(bytes uint64) bool {
 	switch {
-	case s.Allowance == core.UnlimitedSpace || bug.On(bug.StoreWhenFull):
+	case s.Allowance == core.UnlimitedSpace:
 		return true
 	case s.State == core.SpaceFull:
+		// The engine needs the disk space that is left. If new data used it up, the node would stop.
 		return false
 	}
 	return s.used+s.usedBefore+bytes <= s.Allowance

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -67,10 +66,11 @@ func (r *Replica) survey(now core.Now, p ring.Partition, m *core.Follow, answer 
 
 // watchedDigest returns the digest for the mark of a row. It covers what gives a row a new number: its versions, and their
 // expiry. This node has reported each expiry before nextExpiry. A counter, set or map need not show whether a later one was
-// reported, so until then its digest equals that of no other node. Deletes count too, because an owner that lacks one may still get
-// the deleted value.
+// reported, so until then its digest equals that of no other node.
 func watchedDigest(set version.Siblings, self id.Node, nextExpiry, now int64) uint64 {
-	if len(set.Versions) == 0 || len(set.Live()) == 0 && bug.On(bug.DeletesLookAlike) {
+	// A deleted row differs from a missing one. An owner that lacks both a put and its delete may still get the put,
+	// and would send the deleted value to the watcher.
+	if len(set.Versions) == 0 {
 		return 0
 	}
 	var b []byte

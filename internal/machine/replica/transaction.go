@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -27,19 +26,23 @@ type transaction struct {
 func (r *Replica) applyTransaction(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
 	found := w.Found
 	if found == nil {
+		// known also has this node's writes since the quorum read. With the read alone, two concurrent scripts could
+		// both find 5 and set 6.
 		found = types.SnapshotOf(known, w.Wall)
 	}
-	if bug.On(bug.CompareOnlyRead) {
-		found = types.SnapshotOf(w.Known, w.Wall)
-	}
-	steps, expected := w.Update.Transaction.Steps, w.Update.Transaction.Expected
-	if len(expected) > 0 && !bytes.Equal(expected, found.Digest()) && !bug.On(bug.IgnoreExpected) {
+	steps := w.Update.Transaction.Steps
+	expected := w.Update.Transaction.Expected
+	changedSinceRead := len(expected) > 0 && !bytes.Equal(expected, found.Digest())
+	if changedSinceRead {
+		// A script has chosen these steps for content that has changed or expired since. They could overwrite another
+		// client's write, or create an expired counter again without its TTL.
 		return rec, core.LocalResult{Code: core.CodeConditionFailed, Found: found}
 	}
 	t := transaction{replica: r, write: *w, actor: actor, stored: rec, set: known, typ: found.Type}
 	work := 0
 	for i := range steps {
-		if work += len(t.set.Versions); work > types.MaxWork {
+		work += len(t.set.Versions)
+		if work > types.MaxWork {
 			return rec, core.LocalResult{Code: core.CodeRefused}
 		}
 		if code := t.apply(&steps[i]); code != core.CodeOK {
@@ -49,7 +52,8 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 	if code := t.restoreExpiry(); code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
-	rec.epoch, rec.set = actor.Epoch, t.set
+	rec.epoch = actor.Epoch
+	rec.set = t.set
 	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found, Previous: known}
 }
 
@@ -82,13 +86,14 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 	return !expiry.HasContent(t.set, s.If.Has(types.IfNoSetOrMap))
 }
 
-// senderForesees reports whether the sender can tell from the snapshot that a step has failed. It cannot if an earlier step
-// has uncovered content of another type.
+// senderForesees reports whether the sender can tell from the snapshot that a step has failed.
 func (t *transaction) senderForesees(code core.Code) bool {
 	if code != core.CodeWrongType && code != core.CodeNotNumber {
 		return false
 	}
-	return t.typ != types.None && t.typ == types.TypeOf(t.set, t.write.Wall) || bug.On(bug.SkipUnforeseen)
+	// An earlier step may have uncovered content of another type, which the snapshot does not show. If the failed step
+	// were only skipped then, its client would be told that it was executed.
+	return t.typ != types.None && t.typ == types.TypeOf(t.set, t.write.Wall)
 }
 
 // mint applies a step as a single write.
@@ -102,16 +107,17 @@ func (t *transaction) mint(s *types.Step, expires int64) (record, core.LocalResu
 	return t.replica.applyWrite(record{epoch: t.actor.Epoch, set: t.set}, w)
 }
 
-// expiryOf returns the expiry that a step writes. The key must not expire between two steps, because the second one would
-// create it again without a TTL.
+// expiryOf returns the expiry that a step writes.
 func (t *transaction) expiryOf(s *types.Step) int64 {
 	at := t.write.Wall
 	switch {
 	case s.Kind == types.StepPutKeepTTL && types.TypeOf(t.set, at) != types.None:
 		return types.ExpiryOf(t.set, at)
-	case s.Expires == 0, bug.On(bug.ExpireBetweenSteps):
-		return s.Expires
+	case s.Expires == 0:
+		return 0
 	}
+	// A short TTL may have passed already. The key must not expire between two steps, because the second one would
+	// create it again without a TTL.
 	return max(s.Expires, at+1)
 }
 

@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -203,8 +202,11 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if pt.owned && pt.saved == savedUnknown {
 		r.loadTree(p, pt, out) // it still matches the data before this write
 	}
+
+	// The batch of the write either removes the saved tree, or adds the change to the journal. Otherwise a restart after
+	// a crash would load a tree that does not match the data, and anti-entropy would miss the difference.
 	journaled := r.mayJournal(pt)
-	if !journaled && !bug.On(bug.TreeOutlivesWrite) {
+	if !journaled {
 		pt.removeSaved(p, out)
 	}
 	invariant.Check((pt.unfinished == nil) == (pt.cursor == nil), "a tree has a cursor exactly while it is being built")
@@ -217,11 +219,12 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if oldHash.IsZero() {
 		oldHash = t.hash(key, before.set)
 	}
-	if newHash = after.hash; !after.isExcerpt {
+	newHash = after.hash
+	if !after.isExcerpt {
 		newHash = t.hash(key, after.set)
 	}
 	c := merkle.ChangeOf(t.offset(dataKey), oldHash, newHash)
-	if journaled && newHash != oldHash && !bug.On(bug.TreeOutlivesWrite) {
+	if journaled && newHash != oldHash {
 		r.logChange(p, pt, c, out)
 	}
 	if pt.tree != nil {
