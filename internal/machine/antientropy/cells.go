@@ -2,7 +2,6 @@ package antientropy
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -60,14 +59,15 @@ func (w *walk) compareCell(local, remote merkle.Cell, cell merkle.Span) {
 	if local == remote {
 		return
 	}
-	switch offset, ok := merkle.Locate(local, remote, cell); {
-	case ok:
-		w.spans, w.located = append(w.spans, merkle.Span{First: offset, Last: offset}), append(w.located, offset)
-	case bug.On(bug.LocateUnchecked):
-		w.spans = append(w.spans, merkle.Span{First: offset, Last: offset})
-	default:
+	offset, explainsBothSums := merkle.Locate(local, remote, cell)
+	if !explainsBothSums {
+		// Several keys differ, so the offset may belong to none of them. If the owners listed only that offset, no
+		// exchange would ever repair these keys.
 		w.spans = append(w.spans, cell)
+		return
 	}
+	w.spans = append(w.spans, merkle.Span{First: offset, Last: offset})
+	w.located = append(w.located, offset)
 }
 
 // widenLocated adds the whole cells of the offsets at which no key differed. Mostly a write has arrived meanwhile. But a tree

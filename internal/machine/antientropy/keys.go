@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -105,7 +104,9 @@ func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.
 		a.exchange.maxFetches = minFetches
 	}
 	set, _ := a.local.Read(it.key, out)
-	if !set.Covers(m.Set) && !bug.On(bug.RepairOneWay) {
+	peerHasMore := !set.Covers(m.Set)
+	if peerHasMore {
+		// An exchange repairs both sides. If this node only sent, it would go on lacking the writes that only the peer has.
 		switch _, why := a.local.Apply(it.key, m.Set, out); why {
 		case 0:
 			it.repaired = true

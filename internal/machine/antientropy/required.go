@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -63,7 +62,9 @@ func (a *AntiEntropy) Cancel(job uint64) {
 // notSent notes that the peer does not get a key of the partition that is being searched.
 func (a *AntiEntropy) notSent() {
 	x := a.exchange
-	if x.required != nil && !slices.Contains(x.partial, x.walk.partition) && !bug.On(bug.CountPartialExchange) {
+	if x.required != nil && !slices.Contains(x.partial, x.walk.partition) {
+		// A barrier waits for this comparison, and must not count it. It would report that the peer has all earlier
+		// writes, although the peer lacks this key, for example because its disk is full.
 		x.partial = append(x.partial, x.walk.partition)
 	}
 }

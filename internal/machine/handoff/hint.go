@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -79,12 +78,16 @@ func (s *sweeper) deliver(now core.Now, item *core.HintItem, out *core.Out) {
 	}
 }
 
-// hasExpired reports whether a key has markers that have expired. None does while fewer than W
-// nodes are known to have the key, because the next node that returns needs a copy.
+// hasExpired reports whether a key has markers that have expired.
 func (s *sweeper) hasExpired(now core.Now, item *core.HintItem) bool {
+	// Only markers expire. The data of a hint may be the only copy of an acknowledged write.
 	old := slices.ContainsFunc(item.Owners, func(o core.HintOwner) bool { return o.Expired(now, MarkerAge) })
+	if !old {
+		return false
+	}
+	// Markers stay while fewer than W nodes are known to have the key, because the next node that returns needs a copy.
 	nobody := func(id.Node) bool { return false }
-	return old && s.route.countCopies(s.partition, item.HasMissed, nobody).missing <= 0 || bug.On(bug.HintsExpire)
+	return s.route.countCopies(s.partition, item.HasMissed, nobody).missing <= 0
 }
 
 // sendHint sends a hint to one of its targets.
@@ -92,10 +95,9 @@ func (s *sweeper) sendHint(now core.Now, hint *delivery, t *peercall.Target, out
 	invariant.Check(!hint.set.IsEmpty() && hint.set.Size() <= id.LargeBytes, "a window has no empty and no large hint")
 	invariant.Check(!hint.passedOn || t.Node != hint.owner, "a hint is not passed on to its own owner")
 	s.pool.ChargeRemote(now.Mono, &s.slot, admission.MessageCost+hint.set.Size())
+
+	// The hint stays stored until it is acknowledged. The message may be lost, and with it a copy of the write.
 	s.Send(&hint.Request, t, now.Mono+s.large.smallTimeout(t.Node), s.route.request(hint.key, hint.set, hint.owner, hint.passedOn), out)
-	if bug.On(bug.HintWithoutAck) {
-		s.local.RemoveHint(hint.key, hint.owner, hint.set, out)
-	}
 }
 
 // answered processes a target's acknowledgement or refusal. Of earlier windows, only the acknowledgements

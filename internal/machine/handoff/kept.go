@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -17,9 +16,11 @@ const keptPause = 2 * time.Second
 
 // mustHold reports whether a pull that has read all its sources must wait for kept records.
 func (p *pull) mustHold() bool {
-	if p.hasEnoughFilled() || bug.On(bug.FillBesideKept) {
+	if p.hasEnoughFilled() {
 		return false
 	}
+	// The last copy of a write may be among the records that an owner has discarded after disk damage, and still keeps.
+	// If this node counted as filled without them, reads would miss that write.
 	return p.view.Kept.MayHaveMore(p.from, p.partition) || slices.ContainsFunc(p.sources, p.hasLeftOutKept)
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -47,15 +46,15 @@ type largeKey struct {
 	clock    version.Clock // of that set; shows whether the key has changed since
 }
 
-// add adds a key, unless the queue has it. It copies the key, which may share its memory with the large set.
+// add adds a key, unless the queue has it.
 func (q *largeQueue) add(k *largeKey) {
 	if slices.ContainsFunc(q.keys.open, func(o *largeKey) bool { return o.origin == k.origin && o.key.Equal(k.key) }) {
 		return
 	}
+
+	// The key may share its memory with the large set, so it is copied. A copy of only its bytes would turn a row into
+	// an ordinary key of another partition, and the row would never be delivered.
 	k.key = k.key.Clone()
-	if bug.On(bug.LargeRowAsKey) {
-		k.key = core.NewKey(k.key.Bytes())
-	}
 	q.keys.open = append(q.keys.open, k)
 }
 

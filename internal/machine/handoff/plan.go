@@ -3,7 +3,6 @@ package handoff
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -43,10 +42,16 @@ func (q *puller) plan(now core.Now, out *core.Out) {
 
 // wantedPull decides whether a partition is filled, and returns the pull that it needs, or nil.
 func (q *puller) wantedPull(p ring.Partition, out *core.Out) *pull {
-	from, newest, stored := q.view.ReadLayout(), q.view.Layouts.Newest(), q.progress[p]
+	from := q.view.ReadLayout()
+	newest := q.view.Layouts.Newest()
+	stored := q.progress[p]
 	owns := from.Owns(q.config.Self, p)
-	nextOwner := q.view.Layouts.Phase == core.PhaseCopy && newest.Owns(q.config.Self, p) && !bug.On(bug.GrowWithoutCopy)
+
+	// A new owner copies the partition before reads move to it. Otherwise it could form a read quorum with an owner
+	// that has missed an acknowledged write.
+	nextOwner := q.view.Layouts.Phase == core.PhaseCopy && newest.Owns(q.config.Self, p)
 	gains := nextOwner && (!owns || q.mustCatchUp(from, newest))
+
 	outdated := gains && !owns && stored.Gain != newest.Name() // the record is from an earlier time as owner
 	needless := !gains && (!q.view.Joined || !q.Owns(p))
 	if outdated || needless {
@@ -67,15 +72,19 @@ func (q *puller) wantedPull(p ring.Partition, out *core.Out) *pull {
 	return nil
 }
 
-// mustCatchUp reports whether owners that stay must copy their partitions too. Otherwise a read by the next layout
-// could ask only owners that have missed a write by the old one (scenario read-gap-stay), or a new disk could copy only
-// from these (scenario shrink-then-refill). If N and R stay the same, reads could already miss such a write.
+// mustCatchUp reports whether owners that stay must copy their partitions too.
 func (q *puller) mustCatchUp(old, next *ring.Layout) bool {
-	n, r := old.OwnerCount(), next.ReadQuorum(q.config.R)
+	n := old.OwnerCount()
+	r := next.ReadQuorum(q.config.R)
+
+	// A read by the next layout could ask only owners that have missed a write by the old one (scenario read-gap-stay).
+	// If N and R stay the same, reads could already miss such a write.
 	changed := n != next.OwnerCount() || r != old.ReadQuorum(q.config.R)
-	fewerSources := next.Overlap(q.config.W) < old.Overlap(q.config.W) && !bug.On(bug.ShrinkWithoutCopy)
 	readsMayMiss := changed && r+old.WriteQuorum(q.config.W) <= n
-	return (readsMayMiss || fewerSources) && !bug.On(bug.StayWithoutCopy)
+
+	// A new disk will copy from fewer owners, which may all have missed an acknowledged write (scenario shrink-then-refill).
+	fewerSources := next.Overlap(q.config.W) < old.Overlap(q.config.W)
+	return readsMayMiss || fewerSources
 }
 
 // review goes on after a change of the view: members may have died or returned, become filled, or been removed.

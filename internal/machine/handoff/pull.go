@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -146,10 +145,12 @@ func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 	invariant.Check(p.batch == 0, "a pull goes on only when its chunks are durable")
 	if !q.local.HasSpace() {
 		p.releaseSlot(now)
-		p.state, p.due = waiting, now.Mono+spacePause
+		p.state = waiting
+		p.due = now.Mono + spacePause
 		return
 	}
-	p.state, p.due = waiting, now.Mono
+	p.state = waiting
+	p.due = now.Mono
 	if p.advance() { // the view has changed while it waited for a chunk
 		q.endPulls(now, out)
 		return
@@ -171,6 +172,11 @@ func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 	if !q.pool.MayStep(now.Mono, p.slot) {
 		return
 	}
+	q.askFirstSource(now, p, out)
+}
+
+// askFirstSource sends the request for the next chunk to the first source of a pull, which has a slot.
+func (q *puller) askFirstSource(now core.Now, p *pull, out *core.Out) {
 	from := &p.sources[0]
 	invariant.Check(!from.done && from.node != q.config.Self, "a pull asks only peers that it has not read to their end")
 	invariant.Check(from.kind != hintsOfMember || p.stage != replicas, "hints are copied before the replicas that count")
@@ -184,14 +190,14 @@ func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 	}
 	q.pool.Charge(now.Mono, p.slot, admission.ItemCost*len(m.Known))
 	q.caller.Try(&p.call, from.node)
-	p.state, p.askedAt, p.due = requested, now.Mono, now.Mono+chunkTime(p.timeouts)
+	p.state = requested
+	p.askedAt = now.Mono
+	p.due = now.Mono + chunkTime(p.timeouts)
+
+	// The stored cursor stays where it is until the chunk is stored too. Otherwise this node would go on after keys that
+	// it does not have when it restarts, and count as filled without them.
 	request := q.Envelope(from.node, p.partition, from.req, p.due, m)
 	out.SendAfter(batch, &request)
-	if bug.On(bug.CursorAhead) && !m.Hints {
-		ahead := *p
-		ahead.sources = append([]source{{node: from.node, kind: from.kind, done: true}}, p.sources[1:]...)
-		ahead.saveCursors(out)
-	}
 	if p.timeouts > 0 { // the chunk may take long; it is charged when it arrives
 		p.releaseSlot(now)
 	}

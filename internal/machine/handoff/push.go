@@ -260,6 +260,8 @@ func (q *pusher) removeStored(now core.Now, out *core.Out) bool {
 // removeKey removes an unowned key whose set the owners have stored. If the key has changed since, it is pushed again.
 func (q *pusher) removeKey(x *peercall.Request, key core.Key, set version.Siblings, out *core.Out) {
 	invariant.Require(!q.Owns(x.Partition), "a node removes only keys that it owns in no live layout")
+
+	// This node may have taken the key as an owner in a layout that was given up, so that no present owner had it.
 	invariant.Require(q.hasWriteQuorums(x), "a key is removed only when W owners in each live layout have stored it")
 	if !q.local.Remove(key, set, out) {
 		q.stored(x.Partition)

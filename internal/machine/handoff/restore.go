@@ -1,7 +1,6 @@
 package handoff
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -42,25 +41,36 @@ func (h *Handoff) Receive(now core.Now, e *core.Envelope, out *core.Out) {
 	h.toStore.add(s)
 }
 
-// storeNext implements sliceHolder. The slice may have waited, so it checks its deadline and its stamp again.
+// storeNext implements sliceHolder.
 func (s *restored) storeNext(now core.Now, out *core.Out) {
-	switch {
-	case now.Mono >= s.request.Deadline && !bug.On(bug.OldSlice):
-		s.refusal = core.RefusedExpired
-		return
-	case s.request.Stamp.Older(s.view.Stamp()) && !bug.On(bug.SliceOldLayout):
-		s.refusal = core.RefusedStale
+	if why := s.checkAfterWait(now); why != 0 {
+		s.refusal = why
 		return
 	}
 	stored, batch, refused := s.local.StoreCopies(s.copies, s.config.ingestBytes(), out)
-	s.copies, s.batch = s.copies[stored:], max(s.batch, batch)
+	s.copies = s.copies[stored:]
+
+	// The slice is acknowledged later, when its batch and its ingest are durable. Otherwise all owners could acknowledge
+	// restored keys, and lose them in a power failure.
+	s.batch = max(s.batch, batch)
 	s.pusher.stored(s.request.Partition)
 	if refused {
 		s.refusal = core.RefusedStorageFull // or a conflict, which the writes of the single keys then report
 	}
-	if bug.On(bug.SliceAckEarly) && !s.hasMore() {
-		s.endTurn(now, out)
+}
+
+// checkAfterWait returns why a slice that has waited for its turn may no longer be stored, or 0.
+func (s *restored) checkAfterWait(now core.Now) core.Refusal {
+	if now.Mono >= s.request.Deadline {
+		// Its keys may have been deleted meanwhile, and their tombstones removed. The slice would bring them back.
+		return core.RefusedExpired
 	}
+	if s.request.Stamp.Older(s.view.Stamp()) {
+		// The layouts have changed, and a new owner may have copied the partition from this node already. Reads from
+		// that owner would miss the acknowledged keys.
+		return core.RefusedStale
+	}
+	return 0
 }
 
 // hasMore implements sliceHolder.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -100,10 +99,9 @@ func (r *router) receivers(p ring.Partition, owner id.Node) (peers []id.Node, to
 		i := max(0, slices.IndexFunc(owners, r.caller.IsReachable)) // in another datacentre, one owner is enough
 		return []id.Node{owners[i]}, false
 	}
+
+	// The former owner may have stopped for good. A hint that waited for it would never reach the nodes that answer reads.
 	all := r.liveOwners(p)
-	if bug.On(bug.HintToFormerOwner) {
-		all = []id.Node{owner}
-	}
 	toSelf = slices.Contains(all, r.config.Self)
 	return slices.DeleteFunc(all, func(n id.Node) bool { return n == r.config.Self }), toSelf
 }
@@ -126,12 +124,10 @@ func (r *router) request(key core.Key, set version.Siblings, owner id.Node, pass
 	return &core.Apply{Key: key, Set: set}
 }
 
-// successorCount returns how many nodes must take a hint before this node may remove it. Each of them may have
-// the write already, so it takes W of them to be sure that as many copies remain (scenario one-successor).
+// successorCount returns how many nodes must take a hint before this node may remove it.
 func (r *router) successorCount() (count int) {
-	if bug.On(bug.PassToFewer) {
-		return 1
-	}
+	// Each of them may have the write already, so it takes W of them to be sure that W copies remain. With fewer, the
+	// loss of one disk could lose an acknowledged write (scenario one-successor).
 	for _, l := range r.view.Layouts.Live {
 		count = max(count, l.WriteQuorum(r.config.W))
 	}

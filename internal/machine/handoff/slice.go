@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -81,11 +80,11 @@ func (p *pull) storeSlice(now core.Now, out *core.Out) {
 
 // storeNext implements sliceHolder.
 func (p *pull) storeNext(now core.Now, out *core.Out) {
-	if slices.Contains(p.puller.pulls, p) { // otherwise the layouts have changed
+	isWanted := slices.Contains(p.puller.pulls, p) // otherwise the layouts have changed
+	if isWanted {
+		// The cursor moves later, when the ingest is durable. A crash can lose an ingest and keep a later batch, and the
+		// pull would then go on after keys that this node does not have.
 		p.storeSome(now, out)
-	}
-	if bug.On(bug.CursorBeforeIngest) && len(out.Ingest) > 0 && len(p.slice.copies) == 0 {
-		p.moveCursor(out)
 	}
 }
 
@@ -105,7 +104,9 @@ func (p *pull) endTurn(now core.Now, out *core.Out) {
 // storeSome stores the first copies of a slice. It drops all if the slice has expired, or the replica refuses one.
 func (p *pull) storeSome(now core.Now, out *core.Out) {
 	s := p.slice
-	if now.Mono >= s.expires && !bug.On(bug.OldSlice) {
+	if now.Mono >= s.expires {
+		// The first chunk is older than a message may be, for example after a pause of this node. Its keys may have been
+		// deleted since, and their tombstones removed. The slice would bring them back.
 		p.dropSlice(now)
 		return
 	}
@@ -118,7 +119,8 @@ func (p *pull) storeSome(now core.Now, out *core.Out) {
 			p.puller.fill.bytes += size
 		}
 	}
-	s.copies, p.batch = s.copies[stored:], max(p.batch, batch)
+	s.copies = s.copies[stored:]
+	p.batch = max(p.batch, batch)
 	if refused {
 		p.dropSlice(now)
 	}

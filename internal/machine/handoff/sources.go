@@ -3,7 +3,6 @@ package handoff
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -67,12 +66,13 @@ func (p *pull) beginStage(s stage) {
 	}
 }
 
-// addNextOwners adds the nodes that gain the partition as sources of a refill. They vote on writes already, so one of them
-// may have the only other copy of a write that the lost disk has acknowledged (scenario refill-while-growing).
+// addNextOwners adds the nodes that gain the partition as sources of a refill.
 func (p *pull) addNextOwners() {
-	if !p.refill || bug.On(bug.SkipNextOwners) {
+	if !p.refill {
 		return
 	}
+	// These nodes vote on writes already, so one of them may have the only other copy of a write that the lost disk has
+	// acknowledged. Reads would miss that write if the refill left them out (scenario refill-while-growing).
 	for _, n := range p.view.Layouts.Newest().Owners(p.partition) {
 		if !p.from.Owns(n, p.partition) && !p.view.IsForeign(n) {
 			p.addSource(n, replicaOfNextOwner)
@@ -82,9 +82,11 @@ func (p *pull) addNextOwners() {
 
 // addOtherDatacentres adds the owners in other datacentres as sources.
 func (p *pull) addOtherDatacentres() {
+	// All owners in this datacentre may have new disks. If they copied only from each other, they would count as filled,
+	// and answer reads without the keys that another datacentre still has.
 	for i := range p.view.OtherDatacentres {
 		for _, n := range p.view.OtherDatacentres[i].Layouts.Reading().Owners(p.partition) {
-			if p.view.IsForeign(n) && !p.from.Owns(n, p.partition) && !bug.On(bug.SkipOtherSite) {
+			if p.view.IsForeign(n) && !p.from.Owns(n, p.partition) {
 				p.addSource(n, replicaOfOtherDatacentre)
 			}
 		}
@@ -114,16 +116,13 @@ func (p *pull) advance() (complete bool) {
 }
 
 // awaitsAdmission reports whether a refill that has read all its sources must wait until the voters admit this disk.
-//
-// Without enough filled sources, either the data is lost or the layout is outdated: the disk may have joined through a member
-// that has not heard of the present owners. If it counted as filled then, strict reads would miss their keys.
 func (p *pull) awaitsAdmission() bool {
-	if bug.On(bug.FillUnadmitted) {
-		return false
-	}
 	if !p.refill || !p.view.Unadmitted || p.hasEnoughFilled() {
 		return false
 	}
+	// Without enough filled sources, either the data is lost or the layout is outdated: the disk may have joined through a member
+	// that has not heard of the present owners. If it counted as filled then, strict reads would miss their keys.
+	//
 	// A datacentre that has lost all its disks has no voters, and gets its data from another one. That is not enough if the layout
 	// has no other member: nobody has then confirmed that more than one disk is lost.
 	rebuildsDatacentre := p.countFilled(replicaOfOtherDatacentre) > 0 && len(p.from.Members()) > 1
@@ -148,7 +147,9 @@ func (p *pull) needs(s *source) bool {
 	case p.stage != replicas || p.hasEnoughFilled():
 		return false
 	case s.kind == replicaOfOwner:
-		return !bug.On(bug.SkipUnfilled) || !p.isFilling(s.node)
+		// With too few filled sources, the pull also reads the owners that are not filled. Such an owner votes on writes,
+		// so it may have the only remaining copy of an acknowledged one.
+		return true
 	case s.kind == replicaOfNextOwner:
 		return p.view.Layouts.Owns(s.node, p.partition) // the change may have been cancelled
 	}
@@ -159,15 +160,19 @@ func (p *pull) needs(s *source) bool {
 
 // needsHints reports whether a pull must ask a node for its hints.
 func (p *pull) needsHints(n id.Node) bool {
+	// A fallback may have the only other copy of an acknowledged write, in a hint. A pull that read only the owners would
+	// end without that write, and the loss of one more disk would lose it.
 	peer, known := p.view.Peer(n)
 	oldVotesCount := p.refill && p.stage == firstHints && p.puller.oldVotesEnd != 0
 	switch {
-	case max(p.view.Agreed, p.view.Possible) < core.FormatFill || bug.On(bug.SkipHints):
+	case max(p.view.Agreed, p.view.Possible) < core.FormatFill:
 		return false
 	case !known:
 		return p.from.Has(n) && !p.isOfOtherDatacentre()
-	case oldVotesCount && !bug.On(bug.SkipDeadHints):
-		return true // any member may be the coordinator of a request
+	case oldVotesCount:
+		// Any member, even one that seems dead, may coordinate a write that still counts the vote of the old disk. It
+		// answers when such requests are over, so that the copy includes their writes.
+		return true
 	case p.view.IsForeign(n):
 		return false
 	case peer.Status != core.Dead:
@@ -175,13 +180,14 @@ func (p *pull) needsHints(n id.Node) bool {
 	}
 	// If a copy is lost, the dead member may have the only other one (scenario refill-dead-fallback).
 	lost := p.refill || slices.ContainsFunc(p.from.Owners(p.partition), p.isRemoved) || p.replacesRefill()
-	return lost && p.from.Has(n) && !bug.On(bug.SkipDeadHints)
+	return lost && p.from.Has(n)
 }
 
-// replacesRefill reports whether a pull takes its partition from an owner that is not filled. The layout change ends that
-// owner's refill, so the pull must wait for the same hints (scenario replace-unfilled).
+// replacesRefill reports whether a pull takes its partition from an owner that is not filled.
 func (p *pull) replacesRefill() bool {
-	return !bug.On(bug.ReplaceRefill) && slices.ContainsFunc(p.from.Owners(p.partition), func(n id.Node) bool {
+	// The layout change ends that owner's refill, so the pull must wait for the hints of dead members in its place. Such
+	// a hint may be the last copy of a write that the lost disk has acknowledged (scenario replace-unfilled).
+	return slices.ContainsFunc(p.from.Owners(p.partition), func(n id.Node) bool {
 		return p.isFilling(n) && !p.view.Layouts.Newest().Owns(n, p.partition)
 	})
 }
@@ -198,7 +204,9 @@ func (p *pull) hasEnoughFilled() bool {
 	if !p.refill && p.from.Owns(p.config.Self, p.partition) {
 		filled++
 	}
-	return filled >= p.from.Overlap(p.config.W) || filled > 0 && bug.On(bug.PullFromOne)
+	// Up to N−W owners may have missed an acknowledged write. A copy from only those would lack it, and so would a read
+	// of this node and one of them.
+	return filled >= p.from.Overlap(p.config.W)
 }
 
 // hasReadAllOwners reports whether a pull has read each other owner to its end, except those that were removed.
@@ -215,8 +223,12 @@ func (p *pull) hasReadAllOwners() bool {
 // countFilled returns how many filled sources of a kind a pull has read to their end.
 func (p *pull) countFilled(kind sourceKind) (n int) {
 	for _, s := range p.sources {
-		filled := !s.unfilled || bug.On(bug.UnfilledSource)
-		if s.kind == kind && s.done && filled {
+		if s.unfilled {
+			// This source may have lost writes that it has acknowledged. If it counted, the pull could end before it has
+			// read an owner that still has them.
+			continue
+		}
+		if s.kind == kind && s.done {
 			n++
 		}
 	}

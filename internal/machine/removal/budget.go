@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // maxCredit limits the work that writes can pay for in advance, to about 3,000 small keys.
@@ -15,8 +14,7 @@ type credit int
 
 func (c *credit) earn(cost int) { *c = min(*c+credit(cost), credit(max(maxCredit, cost))) }
 
-// budget decides when a step may run. A step needs a background slot, or credit. A busy node lowers the rate of its
-// slots, so without credit, clients could write keys faster than the node removes them.
+// budget decides when a step may run. A step needs a background slot, or credit.
 type budget struct {
 	pool     *admission.SlotPool
 	slot     admission.Slot
@@ -24,7 +22,12 @@ type budget struct {
 	onCredit bool // the current step uses the credit
 }
 
-func (b *budget) hasCredit() bool { return *b.credit > 0 && !bug.On(bug.NoRemovalCredit) }
+// hasCredit reports whether writes have paid for a step, which then needs no background slot.
+func (b *budget) hasCredit() bool {
+	// A busy node lowers the rate of its slots. Without credit, clients could write keys faster than the node removes
+	// them, and expired keys would fill the disk.
+	return *b.credit > 0
+}
 
 // mayStep reports whether a step may run. The caller must then charge its cost.
 func (b *budget) mayStep(now time.Duration) bool {

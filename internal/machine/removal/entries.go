@@ -3,7 +3,6 @@ package removal
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -75,12 +74,15 @@ func (h *holders) endedDigest(set version.Siblings) uint64 {
 	return xxhash.Sum64(b) | 1
 }
 
-// comparedDigest is endedDigest, and also covers which shares of counters the ended actors have. A node that has lost a share in a
-// crash must get it back before it absorbs the amounts that this share carries (scenario clock-entry-lost-share).
+// comparedDigest is endedDigest, and also covers which shares of counters the ended actors have.
 func (h *holders) comparedDigest(set version.Siblings) uint64 {
 	digest := h.endedDigest(set)
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.Count && h.hasEnded(v.Dot.Actor) && !bug.On(bug.PruneBesideLostShare) {
+		v := &set.Versions[i]
+		isEndedShare := v.Kind == version.Count && h.hasEnded(v.Dot.Actor)
+		if isEndedShare {
+			// Clock entries must stay until a node that has lost a share in a crash has it back. Otherwise that node would
+			// absorb amounts that the share still carries, and they would count twice (scenario clock-entry-lost-share).
 			digest += uint64(version.ValueLife(v.Dot)) // a hash of the dot
 		}
 	}

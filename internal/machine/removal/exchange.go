@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -102,18 +101,23 @@ func (rm *Remover) accept(now core.Now, r *round, from id.Node, answer core.Mess
 	return ok
 }
 
-// acceptTrack is accept for a track. The collected track must be the one that has begun before the comparison. A participant may
-// have lost that track, and begun another one for a late copy of the announcement (scenario removal-second-track).
+// acceptTrack is accept for a track.
 func (r *round) acceptTrack(from id.Node, m *core.Tracked) bool {
 	a := &r.participants[slices.IndexFunc(r.participants, func(a participant) bool { return a.node == from })]
 	if r.phase == announcing {
-		a.serial, a.empty = m.Serial, m.Empty
+		a.serial = m.Serial
+		a.empty = m.Empty
 		return m.Serial != 0
 	}
-	same := m.Serial == a.serial || bug.On(bug.AcceptAnyTrack)
 	a.changed = len(m.Changed) > 0
+	if m.Serial != a.serial {
+		// The participant has lost the track that began before the comparison, and may have begun another one for a late
+		// copy of the announcement. That track lacks the changes in between, so the round could remove the tombstone of
+		// a value that the participant has got meanwhile (scenario removal-second-track).
+		return false
+	}
 	fits := !a.changed || len(m.Changed) == r.changed.size
-	if r.phase != collecting || !same || !fits {
+	if r.phase != collecting || !fits {
 		return false
 	}
 	r.changed.merge(m.Changed)
@@ -142,16 +146,14 @@ func (rm *Remover) retry(now core.Now, r *round, out *core.Out) {
 		if t.Node == r.partition.delay.blocker || rm.sender.IsDown(t.Node) {
 			attempts = 1
 		}
-		switch {
-		case t.Tries < attempts:
-			rm.send(now, r, t, out)
-		case bug.On(bug.ReapWithoutSilent):
-			t.Acked = true
-		default:
+		if t.Tries >= attempts {
+			// A silent participant may still have a deleted value. If the round removed the tombstone without it, the
+			// value would come back when the participant returns.
 			rm.block(now, r.partition, t.Node)
 			rm.postpone(now, r)
 			return
 		}
+		rm.send(now, r, t, out)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -141,12 +140,10 @@ func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out
 	x.budget.charge(now.Mono, admission.MessageCost+cost)
 }
 
-// keptFor returns how long the data is kept after the expiry of its value. This node's clock may be ahead by as
-// much (scenario dropped-too-early).
+// keptFor returns how long the data is kept after the expiry of its value.
 func keptFor() time.Duration {
-	if bug.On(bug.DropAtEnd) {
-		return 0
-	}
+	// This node's clock may be ahead by as much, and still count as right. Without the margin it would drop a value that
+	// has not expired for the other nodes (scenario dropped-too-early).
 	return core.MaxClockError
 }
 

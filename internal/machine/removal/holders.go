@@ -8,7 +8,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -40,7 +39,9 @@ func (rm *Remover) holdersOf(p ring.Partition) *holders {
 		b = append(binary.AppendUvarint(b, uint64(len(n))), n...)
 		b = binary.BigEndian.AppendUint64(b, h.starts[n])
 	}
-	if rm.view.LimitsFallbacks() && !bug.On(bug.ReleaseUnaware) {
+	if rm.view.LimitsFallbacks() {
+		// A member takes part only if it has the leader's layouts of all datacentres. One that is behind could be released,
+		// then adopt a layout in which it is a fallback, and take a value whose tombstone is removed without asking it.
 		b = binary.BigEndian.AppendUint64(b, rm.layouts)
 	}
 	h.digest = xxhash.Sum64(b)
@@ -57,12 +58,13 @@ func (rm *Remover) participantsOf(p *partition, out *core.Out) []participant {
 		peer := &rm.view.Peers[i]
 		_, holds := starts[peer.ID]
 		owner := rm.owns(peer.ID, p.number)
-		switch {
-		case !owner && bug.On(bug.ReapWithoutOthers):
-		case !holds && rm.isReleased(p, peer.ID, out) && rm.informedSince != core.Never:
-		default:
-			all = append(all, participant{node: peer.ID, start: peer.Start, owner: owner, former: !holds})
+		mayLeaveOut := !holds && rm.isReleased(p, peer.ID, out) && rm.informedSince != core.Never
+		if mayLeaveOut {
+			continue
 		}
+		// The owners are not enough. A fallback may have a deleted value in a hint, and would bring it back by delivering
+		// the hint after the tombstone is removed.
+		all = append(all, participant{node: peer.ID, start: peer.Start, owner: owner, former: !holds})
 	}
 	return all
 }
@@ -80,7 +82,9 @@ func (rm *Remover) isReleased(p *partition, n id.Node, out *core.Out) bool {
 			p.released[binary.BigEndian.Uint64(b)] = true
 		}
 	}
-	return p.released[rm.releaseOf(n)] || bug.On(bug.ReleaseAtOnce)
+	// A member that is no holder may still have values from an earlier layout. If rounds left it out before its release,
+	// it could deliver a deleted value after the tombstone is removed.
+	return p.released[rm.releaseOf(n)]
 }
 
 // releaseOf returns the entry of a member in the record at core.ReleaseKey. It is valid only for the member's disk and the live layouts.
@@ -112,9 +116,11 @@ func (rm *Remover) release(r *round, out *core.Out) {
 
 // watchMajority notes since when this node would have heard of a layout with other holders.
 func (rm *Remover) watchMajority(now core.Now) {
-	if rm.view.KnowsHolders() || bug.On(bug.ReleasesInMinority) {
+	if rm.view.KnowsHolders() {
 		rm.informedSince = min(rm.informedSince, now.Mono)
 	} else {
+		// A majority may have made a released member a fallback again without this node hearing of it. Rounds must ask
+		// such members too, or one of them could bring a deleted value back after its tombstone is removed.
 		rm.informedSince = core.Never
 	}
 }

@@ -3,7 +3,6 @@ package removal
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -42,15 +41,16 @@ func (oldLives) digest(k *track, set version.Siblings) (uint64, bool) {
 // confirm requires that an owner has the same hidden lives as the leader, also by its own clock, and that another holder has nothing
 // of the key.
 func (rm oldLives) confirm(now core.Now, k *track, c candidate, _ *core.Out) bool {
-	if bug.On(bug.RemoveLivesUncompared) {
-		return k.addDigest(c.Key, c.Digest)
-	}
+	// Any holder may have the only copy of a write that extends these lives, in a hint or in its replica. If it confirmed
+	// without comparing, the round would remove content that has not expired.
 	if c.hinted {
 		return false
 	}
-	h, expiredBy := k.hiddenIn(c.set), rm.expiredBy(now)
+	h := k.hiddenIn(c.set)
+	expiredBy := rm.expiredBy(now)
 	if c.owner {
-		return h.digest == c.Digest && h.expired <= expiredBy && k.addDigest(c.Key, c.Digest)
+		agrees := h.digest == c.Digest && h.expired <= expiredBy
+		return agrees && k.addDigest(c.Key, c.Digest)
 	}
 	return c.set.IsEmpty() && k.addDigest(c.Key, c.Digest)
 }

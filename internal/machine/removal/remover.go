@@ -3,7 +3,6 @@ package removal
 import (
 	"encoding/binary"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -247,13 +245,10 @@ func (rm *Remover) newNumber() uint64 {
 // digestOf returns the digest by which members compare their sibling sets of a key.
 func digestOf(set version.Siblings) uint64 { return xxhash.Sum64(set.Shape().AppendBinary(nil)) }
 
-// expiredBy returns the time until which values have expired for certain. While the clock of this node may be wrong, it
-// stays as it was. So a key is removed only if the clocks of all its owners agree (scenario
-// expired-by-one-clock).
+// expiredBy returns the time until which values have expired for certain.
 func (rm *Remover) expiredBy(now core.Now) int64 {
-	if bug.On(bug.ForgetByOneClock) {
-		return math.MaxInt64
-	}
+	// Each owner goes by its own clock, and the time stays as it was while that clock may be wrong. Otherwise one node
+	// whose clock is ahead could make all owners remove a key that has not expired (scenario expired-by-one-clock).
 	if rm.view.Clock.At(now) == core.ClockRight {
 		rm.expired = max(rm.expired, int64(now.Wall-core.MaxClockError))
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -81,8 +80,12 @@ func (r *round) covers(entry []byte) bool {
 // includes reports whether a key belongs to the round, and is not known to have changed.
 func (r *round) includes(key core.Key, hash uint64) bool {
 	_, found := slices.BinarySearch(r.keys, hash)
-	takesAll := r.phase == removing && bug.On(bug.ReapUncompared)
-	return (found || takesAll) && !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
+	if !found {
+		// The last scan can find a tombstone that has arrived after the comparison. No holder has confirmed it, so one
+		// may still have the deleted value, which would come back.
+		return false
+	}
+	return !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
 }
 
 // begin announces a round.
@@ -107,9 +110,6 @@ func (rm *Remover) advance(now core.Now, r *round, out *core.Out) {
 	switch r.phase {
 	case announcing:
 		rm.unblock(r.partition)
-		if bug.On(bug.ReleaseEarly) {
-			rm.release(r, out)
-		}
 		r.beginScan(comparing)
 		rm.compare(now, r, out)
 	case comparing:
@@ -124,6 +124,8 @@ func (rm *Remover) advance(now core.Now, r *round, out *core.Out) {
 		}
 		rm.unblock(r.partition)
 		if r.removesKeys() {
+			// A former holder is released only here, after a whole round in which it has stored nothing. After an earlier
+			// release it could return with a snapshot that has deleted values, and is too recent to count as an old disk.
 			rm.release(r, out)
 		}
 		r.beginScan(removing)
@@ -157,18 +159,21 @@ func (rm *Remover) compare(now core.Now, r *round, out *core.Out) {
 // wait ends the comparison.
 func (rm *Remover) wait(now core.Now, r *round) {
 	rm.keys[r.kind] += len(r.confirmed) - len(r.keys)
-	r.keys, r.confirmed = slices.Clone(r.confirmed), nil
+	r.keys = slices.Clone(r.confirmed)
+	r.confirmed = nil
 	slices.Sort(r.keys)
 	rm.progress.Waiting += len(r.keys)
-	r.phase, r.deadline = waiting, now.Mono+2*rm.gap()
-	switch {
-	case !r.hasWork():
+	r.phase = waiting
+	r.deadline = now.Mono + 2*rm.gap()
+	if !r.hasWork() {
 		rm.end(r)
-	case bug.On(bug.ReapEarly):
-		r.beginScan(removing)
-	case !bug.On(bug.SecondRoundAtOnce):
-		rm.suspend(r, now.Mono+rm.gap())
+		return
 	}
+
+	// The confirmations are not enough to remove a tombstone. A message with the deleted value may still be on its way,
+	// or a holder may restart from an older disk, and the value would come back. So the round waits until such messages
+	// are too old, and then collects what has changed at all holders.
+	rm.suspend(r, now.Mono+rm.gap())
 }
 
 // remove tells the owners to remove the next batch.

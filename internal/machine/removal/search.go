@@ -10,7 +10,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -141,13 +140,17 @@ func (rm *Remover) beginRound(now core.Now, s *search, out *core.Out) (blocked b
 		return false // it has no keys, and all former holders are released
 	}
 	for _, a := range r.participants {
-		if rm.sender.IsDown(a.node) && !bug.On(bug.ReapWithoutSilent) {
+		if rm.sender.IsDown(a.node) {
+			// The round cannot leave this member out. It may have a deleted value, which would come back with it once
+			// the tombstone is removed.
 			rm.block(now, p, a.node)
 			return true
 		}
 	}
 	if complete := s.cursor.isDone() || len(s.keys) == rm.roundKeys; complete {
-		s.keys, s.spans, s.began = nil, nil, true
+		s.keys = nil
+		s.spans = nil
+		s.began = true
 		rm.begin(now, r, out)
 	}
 	return false

@@ -3,7 +3,6 @@ package removal
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -83,13 +82,18 @@ func (rm *Remover) answer(now core.Now, p ring.Partition, request core.Message, 
 	return rm.removeConfirmed(now, p, k, keys, out), 0
 }
 
-// mayRegainVersions reports whether replaced versions may still arrive in a partition: in a chunk of a refill (scenario
-// reap-unfilled), from a salvage (scenario reap-beside-kept), or from a snapshot that no peer can recognize, because peers
-// get no new stamps of a disk that is not verified (scenario reap-unverified).
+// mayRegainVersions reports whether replaced versions may still arrive in a partition. This node must then confirm no
+// removal, because without its tombstone a deleted value would come back.
 func (rm *Remover) mayRegainVersions(p ring.Partition) bool {
-	refills := rm.layout.Owns(rm.config.Self, p) && !rm.local.IsFilled(p) && !bug.On(bug.ReapUnfilled)
-	keeps := rm.view.Kept.Touches(rm.layout, p) && !bug.On(bug.ReapBesideKept)
-	unverified := rm.view.Unverified && !bug.On(bug.ReapUnverified)
+	// A chunk of the refill may have been read before the delete (scenario reap-unfilled).
+	refills := rm.layout.Owns(rm.config.Self, p) && !rm.local.IsFilled(p)
+
+	// A salvage may restore the value from the records that were kept after disk damage (scenario reap-beside-kept).
+	keeps := rm.view.Kept.Touches(rm.layout, p)
+
+	// Peers get no new stamps of a disk that is not verified. So they could not recognize a snapshot from before the
+	// delete as an old copy (scenario reap-unverified).
+	unverified := rm.view.Unverified
 	return refills || keeps || unverified
 }
 
@@ -110,8 +114,9 @@ func (rm *Remover) track(now core.Now, p ring.Partition, k *track, m *core.Track
 			digests:   make(map[ring.Position]uint64),
 		}
 		rm.tracker.tracks[p] = append(rm.tracker.tracks[p], k)
-	case bug.On(bug.RepeatClearsTrack):
-		k.changed.bits = nil
+	default:
+		// A repeated announcement leaves the track as it is. A new filter would lack the keys that have changed so far,
+		// and the round could remove the tombstone of a value that this node has got meanwhile.
 	}
 	return &core.Tracked{Serial: k.serial, Empty: k.empty}
 }
@@ -126,21 +131,20 @@ func (rm *Remover) holdsNothing(p ring.Partition, out *core.Out) bool {
 	return !held && batch == 0
 }
 
-// confirm compares keys with what this node stores. The answer waits until that state is durable, because a crash could undo it
-// (scenario reap-volatile).
+// confirm compares keys with what this node stores, and returns the batch that must be durable before the answer.
 func (rm *Remover) confirm(now core.Now, p ring.Partition, k *track, keys []core.KeyDigest, out *core.Out) (answer *core.Confirmed, batch uint64) {
 	answer = &core.Confirmed{}
 	owner := rm.layout.Owns(rm.config.Self, p)
 	for i, key := range keys {
 		set, setBatch := rm.local.Read(key.Key, out)
 		hinted, hintBatch := rm.local.HoldsHint(key.Key, out)
+
+		// If the answer did not wait, this node could confirm a tombstone, lose power, and have the deleted value again
+		// while the others remove the tombstone (scenario reap-volatile).
 		batch = max(batch, setBatch, hintBatch)
 		if !k.rules.confirm(now, k, candidate{KeyDigest: key, set: set, owner: owner, hinted: hinted}, out) {
 			answer.Except = append(answer.Except, uint32(i))
 		}
-	}
-	if bug.On(bug.ReapVolatile) {
-		batch = 0
 	}
 	return answer, batch
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -51,11 +50,13 @@ func NewTracker() *Tracker { return &Tracker{tracks: make(map[ring.Partition][]*
 // Changed notes a change. set is the new replica or hint at a position. It is empty if something was removed.
 func (t *Tracker) Changed(at ring.Position, set version.Siblings) {
 	t.earn(set)
-	if len(t.tracks) == 0 || bug.On(bug.ChangesUntracked) {
+	if len(t.tracks) == 0 {
 		return
 	}
 	for _, k := range t.tracks[t.layout.At(at)] {
 		if !k.removing && k.rules.invalidates(k, at, set) {
+			// The confirmation of this key no longer holds. This node may have got a deleted value again, which would stay
+			// if the round removed the tombstone, or a later expiry for what the round would remove.
 			k.changed.add(at)
 		}
 	}
