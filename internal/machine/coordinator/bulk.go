@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -63,7 +62,8 @@ func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
 		c.refuseRequest(q, core.CodeNotReady, out)
 	case max(c.view.Format, c.view.Agreed) < format: // these messages are not stored, so the members need not agree
 		c.refuseRequest(q, core.CodeUnsupported, out)
-	case q.ListsCollections() && c.view.Agreed < q.Format() && !bug.On(bug.CollectionsEarly): // an older node would list keys
+	case q.ListsCollections() && c.view.Agreed < q.Format():
+		// An owner with an older release would take this for a list of keys, and its answer would lack the collections.
 		c.refuseRequest(q, core.CodeUnsupported, out)
 	case len(c.bulk.waiting) >= maxWaitingBulk:
 		c.refuseRequest(q, core.CodeOverloaded, out)

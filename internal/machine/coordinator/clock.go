@@ -3,7 +3,6 @@ package coordinator
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -35,10 +34,14 @@ func (c *Coordinator) clockCode(now core.Now) core.Code {
 	} else {
 		c.clock.unknownSince = min(c.clock.unknownSince, now.Mono)
 	}
+	awaitsComparison := state == core.ClockUnknown && now.Mono-c.clock.unknownSince < compareWithin
 	switch {
-	case state == core.ClockWrong && !bug.On(bug.TrustWrongClock):
+	case state == core.ClockWrong:
+		// With a clock that is behind, this node would acknowledge a value that has already expired for all others.
 		return core.CodeWrongClock
-	case state == core.ClockUnknown && now.Mono-c.clock.unknownSince < compareWithin && !bug.On(bug.TrustUncomparedClock):
+	case awaitsComparison:
+		// The clock may be just as wrong before it is compared with those of the peers. The wait is limited, so that a
+		// node that is cut off still accepts writes.
 		return core.CodeNotReady
 	}
 	return core.CodeOK
@@ -65,9 +68,7 @@ func (c *Coordinator) commonWall(now core.Now) time.Duration {
 	return now.Wall
 }
 
-// readClockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
-// others disagree about whether something has expired. The client would replace a value that it was not shown, or write
-// one again that has expired.
+// readClockCode returns why this node must not answer a read with what it has found, or CodeOK.
 func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
 	code := c.clockCode(now)
 	if c.view.Clock.TieAt(now).AgreesOn(found) {
@@ -76,8 +77,14 @@ func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byCloc
 	if code == core.CodeOK || byClock && expiry.DependsOnTime(found) {
 		return code
 	}
-	others := now.Wall - c.view.Clock.Offset
-	if code == core.CodeWrongClock && expiry.CountUnexpired(found, int64(now.Wall)) != expiry.CountUnexpired(found, int64(others)) && !bug.On(bug.ReadByWrongClock) {
+	if code != core.CodeWrongClock {
+		return core.CodeOK
+	}
+	unexpiredHere := expiry.CountUnexpired(found, int64(now.Wall))
+	unexpiredElsewhere := expiry.CountUnexpired(found, int64(now.Wall-c.view.Clock.Offset))
+	if unexpiredHere != unexpiredElsewhere {
+		// The other clocks disagree about whether something has expired. The client would replace a value that it was not
+		// shown, or write one again that has expired.
 		return code
 	}
 	return core.CodeOK

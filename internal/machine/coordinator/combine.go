@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -65,8 +64,7 @@ func (c *Coordinator) beginIncrements(now core.Now, out *core.Out) {
 	}
 }
 
-// countCombinable returns how many of the first increments can be combined, which is at least 1. Their sum must have their
-// sign. This node must have what their clients have seen, so that none of them waits for the context of another.
+// countCombinable returns how many of the first increments can be combined, which is at least 1.
 func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
 	first := all[0]
 	if len(all) == 1 || !isAlike(first, all[1]) {
@@ -75,10 +73,17 @@ func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
 	stored, _ := c.local.Read(first.Key, out)
 	sum := int64(0)
 	for i, q := range all {
+		if !isAlike(first, q) {
+			return max(1, i)
+		}
 		number := changeOf(q).Number
-		overflows := (sum+number < 0) != (number < 0) && !bug.On(bug.CombineAnySign)
-		isUnseen := !stored.Clock.Dominates(q.Context) && !bug.On(bug.CombineAnyContext)
-		if !isAlike(first, q) || overflows || isUnseen {
+		if overflows := (sum+number < 0) != (number < 0); overflows {
+			// The sum would wrap around, and move the counter in the wrong direction.
+			return max(1, i)
+		}
+		if !stored.Clock.Dominates(q.Context) {
+			// This client has seen a version that this node lacks. The increments of the other clients would wait for
+			// that version too, and fail as stale if only a dead node has it.
 			return max(1, i)
 		}
 		sum += number
@@ -86,11 +91,12 @@ func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
 	return len(all)
 }
 
-// isAlike reports whether two increments differ only in their size. With the same sign, the counter overflows by their sum
-// exactly if it does by one of them.
+// isAlike reports whether two increments differ only in their size.
 func isAlike(a, b *core.Request) bool {
 	sameCounter := compareCounters(a, b) == 0 && a.Update.Type == b.Update.Type
-	sameSign := (changeOf(a).Number < 0) == (changeOf(b).Number < 0) || bug.On(bug.CombineAnySign)
+	// Opposite signs can hide an overflow. At the highest value, 1 and −1 would succeed together, and one client would
+	// get a number that has wrapped around.
+	sameSign := (changeOf(a).Number < 0) == (changeOf(b).Number < 0)
 	sameOptions := a.Options == b.Options && a.Deadline-a.Arrived == b.Deadline-b.Arrived
 	return sameCounter && sameSign && sameOptions
 }

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -15,9 +14,12 @@ import (
 // once they have been asked.
 func (r *request) earlierOwners() (owners []peer) {
 	isNew := r.from == nil && !r.standsIn && r.forwards.handover == notHandedOver
-	if !r.Options.FirstOwner || !isNew || bug.On(bug.AnyOwnerDecides) {
+	if !r.Options.FirstOwner || !isNew {
 		return nil
 	}
+
+	// All writes of the key must meet at one node. If two owners tested conditions, each could find the key missing, and
+	// two clients would both win a SET NX.
 	for _, owner := range r.c.view.ReadLayout().Owners(r.partition) {
 		if owner == r.c.shard.Self {
 			break

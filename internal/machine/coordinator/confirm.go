@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -19,9 +18,12 @@ import (
 // durable answer of an owner, which is empty if there is none. Fallbacks do not count, because their hints may be for the
 // owners that have answered.
 func (r *request) isConfirmed(set version.Siblings, answerOf func(owner id.Node) version.Siblings) bool {
-	if set.IsEmpty() || bug.On(bug.TrustUnconfirmed) {
+	if set.IsEmpty() {
 		return true
 	}
+
+	// The set may come from a write that has failed, such as a delete that only one owner has stored. If a client were
+	// told that there is nothing to do, the loss of that one disk would bring the old value back.
 	lacksQuorum := func(l *ring.Layout) bool {
 		missing := r.writeQuorum(l)
 		for _, owner := range l.Owners(r.partition) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -48,10 +47,16 @@ func sourceIn(all []core.Source, n id.Node) *core.Source {
 
 // readySource returns the entry of an owner at which a cursor can continue, or nil.
 func readySource(c *core.Cursor, n id.Node) *core.Source {
-	if s := sourceIn(c.Sources, n); s != nil && (s.IsReady() || bug.On(bug.StandbyNotReady)) {
-		return s
+	s := sourceIn(c.Sources, n)
+	if s == nil {
+		return nil
 	}
-	return nil
+	if !s.IsReady() {
+		// The standby lags or is only partly compared, so the cursor does not name all rows that differ there. A watcher
+		// that continued would keep rows that only its earlier source had.
+		return nil
+	}
+	return s
 }
 
 func countSources(all []core.Source, is func(*core.Source) bool) (n int) {
@@ -97,8 +102,7 @@ func resumed(c core.Cursor) core.Cursor {
 	return c
 }
 
-// newNextCursor applies the answer of a source to a cursor. The other owners may never get its rows, so these become
-// differences. A list has no standbys.
+// newNextCursor applies the answer of a source to a cursor. A list has no standbys.
 func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node, surveys bool) *nextCursor {
 	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, surveys: surveys, source: core.Source{Node: source, Arrival: m.Through}}
 	old := sourceIn(before.Sources, source)
@@ -116,17 +120,23 @@ func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Fo
 	}
 	moved := source != before.Sources[0].Node
 	for _, s := range before.Sources {
-		if !s.Lags && !bug.On(bug.KeepOtherSources) {
+		if !s.Lags {
+			// The standby may never get these rows. If it takes over, it must send its own state of them, or the watcher
+			// would keep rows that were lost with the source.
 			s.Differs = union(s.Differs, sent)
 		}
 		// Since is a number of the earlier source. Rows that are sent because they differ have no new numbers.
 		untraceable := s.Lags && moved || overflows(&s) && len(old.Differs) > 0
-		if s.Node != source && slices.Contains(owners, s.Node) && !untraceable && (surveys || s.IsExact()) {
+		isOtherOwner := s.Node != source && slices.Contains(owners, s.Node)
+		isUsable := !untraceable && (surveys || s.IsExact())
+		if isOtherOwner && isUsable {
 			c.standbys = append(c.standbys, s)
 		}
 	}
-	if len(sent) > 0 && c.changesStandby() && !bug.On(bug.NoInterimCursor) {
-		// The source stays where it was, so it sends all rows again.
+	if len(sent) > 0 && c.changesStandby() {
+		// A cursor must name the rows before the watcher gets them. If the connection broke between the rows and the next
+		// cursor, the watcher could resume at another owner, which would never correct them. In the interim cursor the
+		// source stays where it was, so it sends all rows again.
 		c.interim = core.Cursor{Sources: c.sourcesAfter(*old), CompareAt: before.CompareAt}
 	}
 	return c
@@ -155,10 +165,12 @@ func (c *nextCursor) sourcesAfter(followed core.Source) []core.Source {
 
 func beginsToLag(s *core.Source) bool { return overflows(s) && !s.Lags }
 
-// mustWithhold reports whether the watcher gets the interim cursor in a step of its own. That is so if the source sends rows that
-// differ, whose states may be older, because Go clients up to release 0.5 do not know interim cursors.
+// mustWithhold reports whether the watcher gets the interim cursor in a step of its own.
 func (c *nextCursor) mustWithhold() bool {
-	return len(c.interim.Sources) > 0 && len(c.interim.Sources[0].Differs) > 0 && !bug.On(bug.OlderStatesAtOnce)
+	// Rows that are sent because they differ may have older states. Go clients up to release 0.5 know only one cursor for
+	// each step. After a broken connection they would resume with a cursor that does not name these rows, and keep the
+	// older states.
+	return len(c.interim.Sources) > 0 && len(c.interim.Sources[0].Differs) > 0
 }
 
 // areAll reports whether each other owner is a standby with a property.
@@ -168,10 +180,13 @@ func (c *nextCursor) areAll(is func(*core.Source) bool) bool {
 
 // beginComparing reports whether this step compares the other owners with the source.
 func (c *nextCursor) beginComparing(now core.Now) bool {
-	m, late := c.answer, int64(now.Wall/time.Second)-c.before.CompareAt
+	m := c.answer
+	late := int64(now.Wall/time.Second) - c.before.CompareAt
 	switch {
 	case len(m.Listed) > 0 || len(c.source.Differs) > 0: // the watcher does not have the rows of its source yet
-	case c.watch.OnlyCurrent && !m.Current && !bug.On(bug.UnknownStandby): // it would not learn of a new standby
+	case c.watch.OnlyCurrent && !m.Current:
+		// The watcher does not keep the cursor of this step. A standby could become ready and send it older states of
+		// rows that its own cursor does not name, and nobody would correct them after it resumes.
 	case !c.surveys:
 		again := c.boundary(now, compareAgain)-int64(now.Wall/time.Second) <= compareDelay
 		c.compared = c.watch.Idle && m.Current && m.Root != core.TreeHash{} && (again || len(c.standbys)+1 < m.Owners)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -48,12 +47,13 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 	if res.Summary != nil {
 		return replication{summary: res.Summary, large: res.Whole}
 	}
-	whole, size := replication{set: res.Set}, res.Set.Size()
+	whole := replication{set: res.Set}
+	size := res.Set.Size()
 	if r.Update == nil || size < cmp.Or(r.c.config.DigestBytes, digestBytes) {
 		return whole
 	}
 	isLarge := size > LargeSetBytes
-	if r.c.view.Agreed < core.FormatDifferences || isLarge && bug.On(bug.DifferenceWithoutDigest) {
+	if r.c.view.Agreed < core.FormatDifferences {
 		if isLarge && !res.Delta.IsEmpty() && !r.standsIn {
 			return replication{set: res.Delta} // an owner that has missed an earlier change cannot notice that
 		}
@@ -66,6 +66,9 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 	if 2*difference.Size() > size {
 		return whole
 	}
+
+	// The digest lets an owner notice that it has missed an earlier change. Without it, that owner would acknowledge a
+	// set that it does not have, and could keep a member that the client has removed.
 	return replication{set: res.Set, difference: difference, digest: core.DigestOf(res.Set)}
 }
 

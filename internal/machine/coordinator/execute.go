@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -149,6 +148,7 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 	}
 	c.executed.expire(now)
 	if m.Start != c.shard.Start {
+		// This node has forgotten the writes that it executed before its start, and this may be one of them.
 		c.refuse(now, e, core.RefusedStart, out)
 		return
 	}
@@ -167,16 +167,23 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		c.counters.Limits[core.LimitForwards]++
 		return // a refusal must be remembered
 	}
+
+	// The network may deliver a forward twice. A second execution would count an increment again, or bring back a value
+	// that a client has deleted since.
+	isAnswered := x.ended
+	isUnderWay := x.begun && !x.ended
 	switch {
-	case x.ended && !bug.On(bug.ForwardTwice):
+	case isAnswered:
 		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result, Clock: now.Mono}))
-	case x.begun && !bug.On(bug.ForwardTwice), m.Attempt <= x.refused:
-		// It is under way, or this is a copy of a try that was refused.
-		if x.begun && m.BeginBy > x.beginBy {
+	case isUnderWay:
+		if m.BeginBy > x.beginBy {
 			x.retry = e
 		}
+	case m.Attempt <= x.refused:
+		// This is a copy of a try that was refused.
 	default:
-		x.begun, x.beginBy = true, m.BeginBy
+		x.begun = true
+		x.beginBy = m.BeginBy
 		if why := c.execute(now, e, key, stale, out); why != 0 {
 			c.executed.refuse(key, m.Attempt)
 			c.refuse(now, e, why, out)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -76,9 +75,11 @@ func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
 	return isNoOwner && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
 }
 
-// holds reports whether this node may store keys of a partition (scenario store-anywhere).
+// holds reports whether this node may store keys of a partition.
 func (c *Coordinator) holds(p ring.Partition) bool {
-	return c.view.IsHolder(c.shard.Self, p) || bug.On(bug.StoreAnywhere)
+	// Removal rounds ask only the holders. A value on another node could outlast its tombstone, and the deleted key would
+	// come back.
+	return c.view.IsHolder(c.shard.Self, p)
 }
 
 // takeFallback returns the next fallback in l.
@@ -101,9 +102,13 @@ func (r *request) askAsFallback(now core.Now, n, owner id.Node, out *core.Out) {
 		return
 	}
 	invariant.Check(r.isUnneeded(p), "a fallback votes for one owner")
-	p.For, p.State = owner, quorum.Idle
+	p.For = owner
+	p.State = quorum.Idle
 	r.trace.answered(now, p, "given up", out)
-	if r.minted && !bug.On(bug.EarlierHintCounts) { // the acknowledgement of a hint does not name its owner
+	if r.minted {
+		// The acknowledgement of a hint does not name its owner, so answers to the earlier question must not count.
+		// Otherwise a late one would be a vote for this owner, who has no hint, and the write would have fewer than W
+		// copies.
 		r.repeatQuestions(now, out)
 	}
 	r.ask(now, p, out)

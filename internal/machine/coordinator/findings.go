@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -123,12 +122,19 @@ func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set ver
 	return c.local.Read(key, out)
 }
 
-// lacksSeen reports whether a client has seen more than the answers have. This matters for gets, and
-// for writes that depend on what they find (scenario change-unseen).
+// lacksSeen reports whether the request needs versions that its client has seen, and that the answers lack.
 func (r *request) lacksSeen() bool {
-	needsContent := r.Op == core.OpGet || (r.Op == core.OpUpdate || r.Options.Previous) && !bug.On(bug.ChangeUnseen)
+	// Some writes answer with what they find. If they did not look for it as a get does, a client that has counted to 5
+	// could get 1 from its next increment.
+	writeNeedsContent := r.Op == core.OpUpdate || r.Options.Previous
+	if r.Op != core.OpGet && !writeNeedsContent {
+		return false
+	}
+
+	// A quorum can miss a version, for example one that is only in hints. The client would then get an older value than
+	// it has already read or written.
 	found := r.found.merged.Clock.Join(r.found.partial.stored)
-	return needsContent && !found.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
+	return !found.Dominates(r.Context)
 }
 
 // hasNewOwners reports whether the layouts have changed since the read began.
@@ -166,7 +172,11 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.Op != core.OpGet {
 		return r.writeAfterRead(quorum.Won)
 	}
-	if !r.replied && (r.Options.Repair != core.RepairBlocking || bug.On(bug.AnswerBeforeRepair)) {
+
+	// A blocking read is answered when R owners have its result. Otherwise it could return a value that only one owner
+	// has, and the next read could ask the others and miss it.
+	repairsFirst := r.Options.Repair == core.RepairBlocking
+	if !r.replied && !repairsFirst {
 		r.answer(now, r.resultOfGet(now, t), out)
 	}
 	if r.found.partial.excerpts {
@@ -176,18 +186,23 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	return then(repair)
 }
 
-// skipIfMissing returns the result of a write with Options.IfExists that must not go on. A write goes on if the tombstone is not
-// confirmed. So does a repeated write, because a node that was not read may have executed it.
+// skipIfMissing returns the result of a write with Options.IfExists that must not go on.
 func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Result, skipped bool) {
+	// The whole quorum decides. This node's own replica may have missed the value, and a delete would then leave it in
+	// place.
 	found := r.found.merged
-	if bug.On(bug.SkipByOwnCopy) {
-		found = r.found.own
-	}
 	if code := r.c.readClockCode(now, found, true); code != core.CodeOK {
 		return core.NotExecuted(code), true
 	}
-	isRepeated := r.repeat() != core.NoRepeat && !bug.On(bug.SkipRepeated)
-	if isRepeated || expiry.HasContent(found, false) || !r.readConfirms(found) {
+	if r.repeat() != core.NoRepeat {
+		// A node that was not read may have executed the first try. The client must not be told that nothing was written.
+		return result, false
+	}
+	if expiry.HasContent(found, false) {
+		return result, false
+	}
+	if !r.readConfirms(found) {
+		// Fewer than W owners are known to have the tombstone. If they lost it, the value would come back.
 		return result, false
 	}
 	result = t.Result(core.CodeNotFound, core.NotWritten)

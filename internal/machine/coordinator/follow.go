@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -43,17 +42,21 @@ type following struct {
 }
 
 func (t *following) begin(_ core.Now, _ *core.Out) outcome {
-	r, c := t.r, t.r.c
+	r := t.r
+	c := t.r.c
 	at := c.view.ReadLayout()
 	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), surveys: c.view.Agreed >= core.FormatRounds, before: r.Watch.Cursor}
 	if !t.surveys {
 		t.before.Sources = slices.DeleteFunc(slices.Clone(t.before.Sources), func(s core.Source) bool { return !s.IsExact() })
 	}
-	if lists := len(t.before.Sources) == 0 || len(t.before.Listed) > 0; lists && r.quorumPage == nil && t.isStrict() {
+	lists := len(t.before.Sources) == 0 || len(t.before.Listed) > 0
+	if lists && r.quorumPage == nil && t.isStrict() {
 		return r.readQuorumPage(t.before.Listed)
 	}
 	t.left = slices.SortedStableFunc(slices.Values(t.owners), c.sourceOrder(&t.before))
-	if r.Watch.Resumes && !bug.On(bug.ResumeTrustsCursor) {
+	if r.Watch.Resumes {
+		// After this cursor, a standby may have sent the watcher older states of the rows that differ there. Unless the
+		// next source sends these rows again, the watcher keeps the older states.
 		t.before = resumed(t.before)
 	}
 	return then(settle)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -275,10 +274,11 @@ func (f *forwarding) mayBegin() bool {
 	return f.r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && !p.overdue }) != nil
 }
 
-// counts reports whether the write adds to a counter or is a transaction. If a node may have executed it, no other one
-// is asked, because it would take effect twice.
+// counts reports whether the write adds to a counter or is a transaction.
 func (f *forwarding) counts() bool {
-	return f.r.Update != nil && f.r.Update.Counts() && !bug.On(bug.CountAgain)
+	// If one node may have executed such a write, no other node gets it. An increment would count twice, and a second SET
+	// NX would find the value of the first and tell the winner that it has lost.
+	return f.r.Update != nil && f.r.Update.Counts()
 }
 
 // settle asks the next node if none is awaited. One that has not answered in time may still execute the write, so the
@@ -295,7 +295,9 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 			return then(wait)
 		}
 		return f.fail()
-	case r.Options.FirstOwner && r.refusals.overloaded && !bug.On(bug.PassBusyOwner): // that owner still executes other writes
+	case r.Options.FirstOwner && r.refusals.overloaded:
+		// The overloaded owner still executes other writes of the key. If the next owner tested this condition meanwhile,
+		// two clients could both win.
 		return f.fail()
 	case r.IsLate(now):
 		return f.expire(now, out)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -101,7 +100,10 @@ func (r *request) mustReadWhole(out *core.Out) bool {
 		}
 		return !set.Clock.Dominates(p.stored)
 	}
-	return r.found.hasDifferentExcerpts() && !types.IsExcerptOfAll(r.found.merged, p.answers) && !bug.On(bug.ExcerptsUnchecked)
+
+	// An excerpt has only a sample of each life. If two owners have each removed the sample of the other, the merge has
+	// none, and a key that still has members would seem to be missing.
+	return r.found.hasDifferentExcerpts() && !types.IsExcerptOfAll(r.found.merged, p.answers)
 }
 
 func (f *findings) hasDifferentExcerpts() bool {

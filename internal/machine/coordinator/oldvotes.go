@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -23,7 +22,11 @@ func (c *Coordinator) MayCountOldVote(now core.Now, e *core.Envelope) bool {
 		first = firstPull{e.Start, now.Mono}
 		c.firstPulls[e.From] = first
 	}
-	return !bug.On(bug.PullBesideOldVote) && slices.ContainsFunc(c.slots, func(r *request) bool {
-		return r.isRunning() && !r.replied && r.partition == e.Partition && r.began <= first.at
+
+	// The new disk must not copy before these requests end. A write could reach the sources after the copy, and succeed
+	// with the vote of the lost disk. Fewer than W owners would have it, and a strict read could miss it.
+	return slices.ContainsFunc(c.slots, func(r *request) bool {
+		isUnanswered := r.isRunning() && !r.replied
+		return isUnanswered && r.partition == e.Partition && r.began <= first.at
 	})
 }

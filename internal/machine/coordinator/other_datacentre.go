@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -33,12 +32,16 @@ func (o *otherDatacentre) due() time.Duration {
 // up to half of the time that the request has left.
 func (o *otherDatacentre) awaits(now core.Now, r *request, votes quorum.Tally, out *core.Out) bool {
 	o.waiting = false
-	if len(r.c.view.OtherDatacentres) == 0 || !r.rule.Sloppy || r.hasFilledAnswer() || bug.On(bug.ReadEmptySite) {
+	mayAsk := len(r.c.view.OtherDatacentres) > 0 && r.rule.Sloppy
+	if !mayAsk || r.hasFilledAnswer() {
 		return false
 	}
+
+	// Only fallbacks and new disks have answered. They would report a key as missing that another datacentre has.
 	switch {
 	case o.asked == "":
-		o.votes, o.until = votes, now.Mono+(r.Limit()-now.Mono)/2
+		o.votes = votes
+		o.until = now.Mono + (r.Limit()-now.Mono)/2
 	case o.until <= now.Mono:
 		return false
 	case r.stateOf(o.asked) == quorum.Asked:
@@ -46,7 +49,8 @@ func (o *otherDatacentre) awaits(now core.Now, r *request, votes quorum.Tally, o
 		return true
 	}
 	if next := r.nearestForeignOwner(); next != "" {
-		o.asked, o.waiting = next, true
+		o.asked = next
+		o.waiting = true
 		r.ask(now, r.calls.add(newOwner(next)), out)
 	}
 	return o.waiting

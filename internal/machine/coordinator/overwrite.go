@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -27,12 +26,16 @@ type comparison struct {
 
 // mayMiss reports whether the write is a put that must replace everything, and has not read a quorum.
 func (w *writing) mayMiss() bool {
-	return w.r.Op == core.OpPut && w.r.Options.Overwrite && w.read != quorum.Won && !bug.On(bug.OverwriteOwnCopy)
+	// Other owners may have a value that this node has missed. Unless the put asks them, that value stays as a sibling,
+	// and readers may get it instead of the new one.
+	overwrites := w.r.Op == core.OpPut && w.r.Options.Overwrite
+	return overwrites && w.read != quorum.Won
 }
 
-// openComparison has the owners say what the write has missed, if that is needed. A repeated write also completes the
-// work of its first coordinator, which may have stopped before the second version.
+// openComparison has the owners say what the write has missed, if that is needed.
 func (w *writing) openComparison(res core.LocalResult) {
+	// The first coordinator of a repeated write may have stopped before the second version. Unless the repeat completes
+	// that work, the overwrite is acknowledged while the old value stays.
 	completes := res.Repeated && w.r.Op == core.OpPut && w.r.Options.Overwrite && !w.r.mustRead()
 	w.compared = comparison{open: w.mayMiss() || completes, known: res.Set}
 	w.compared.followed = res.Repeated && w.isFollowedIn(res.Set)
@@ -76,19 +79,22 @@ func (w *writing) isFollowedIn(set version.Siblings) bool {
 		case v.Kind == version.Expiry: // those of earlier lives stay beside each put
 			return v.Life == own.LifeOf()
 		case v.Life > version.OwnLife:
+			// Timestamps would mislead here. If the writer's clock is behind, an earlier increment looks newer, and would
+			// be added to the value that should replace it.
 			return v.Life == own.LifeOf() || afterAnswer
 		}
 		return newer && v.Kind != version.Value || afterAnswer
 	})
 }
 
-// endComparison mints a second version if the first one has missed anything, or ends the write if it cannot. In both cases
-// the votes so far are void, and o says what follows. A first version that somebody has replaced must not come
-// back, and neither may a second one be late.
+// endComparison mints a second version if the first one has missed anything, or ends the write if it cannot. In both
+// cases the votes so far are void, and o says what follows.
 func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bool) {
 	r := w.r
 	invariant.Check(!r.replied, "an overwrite is answered after its last version")
-	c, id, value := w.compared, r.Options.WriteID, r.Value
+	c := w.compared
+	id := r.Options.WriteID
+	value := r.Value
 	w.closeComparison()
 	r.Value = nil
 	missed := slices.ContainsFunc(c.known.Versions, func(v version.Version) bool { return v.WriteID != id && !v.Tombstone })
@@ -97,10 +103,13 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bo
 	}
 	here, _ := r.c.readLocal(r.Key, r.standsIn, out)
 	first, stands := c.known.Find(id)
-	if _, standsHere := here.Find(id); (!stands || !standsHere) && !bug.On(bug.OverwriteReplaced) {
+	_, standsHere := here.Find(id)
+	if !stands || !standsHere {
+		// Another write has replaced the first version. A second version would undo that later write.
 		return o, false
 	}
 	if r.IsLate(now) {
+		// The client may have retried elsewhere and written a newer value since, which a second version would replace.
 		return w.expire(now, out), true
 	}
 	res := r.c.local.Write(core.LocalWrite{

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -17,7 +16,8 @@ type quorumPage struct {
 
 // isStrict reports whether each page of a list needs a quorum.
 func (t *following) isStrict() bool {
-	return !t.r.rule.Sloppy && t.surveys && !bug.On(bug.ListFromOneOwner)
+	// The source alone may have missed acknowledged writes. Its list would lack rows, or show rows that were deleted.
+	return !t.r.rule.Sloppy && t.surveys
 }
 
 // lacksQuorumPage reports whether the source begins a list whose first rows must still be read from a quorum.

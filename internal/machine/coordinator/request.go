@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -159,11 +158,22 @@ func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
 	return owned
 }
 
-// mustRead reports whether a write fails unless it has read a quorum. Other owners may have acknowledged what this one
-// misses. The answer depends on that, or it would be visible again after the delete or the expiry of the value.
+// mustRead reports whether a write fails unless it has read a quorum.
 func (r *request) mustRead() bool {
 	o := &r.Options
-	return r.Op == core.OpUpdate || o.Overwrite && (r.Op == core.OpDelete || o.Previous || o.Expires != 0 && !bug.On(bug.OverwriteUnread))
+	switch {
+	case r.Op == core.OpUpdate:
+		return true
+	case !o.Overwrite:
+		return false
+	case o.Previous:
+		// The answer must have the latest value, which this owner may have missed.
+		return true
+	}
+
+	// Other owners may have acknowledged a value that this one has missed. Unless the write replaces that value too, it
+	// is visible again after the delete, or when the new value expires.
+	return r.Op == core.OpDelete || o.Expires != 0
 }
 
 // repeat says whether a node may have executed the write.

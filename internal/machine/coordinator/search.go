@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
@@ -131,8 +130,11 @@ func (s *searching) settle(now core.Now, out *core.Out) outcome {
 // afterQuestion asks the next question. After the last one, what is still missing was removed if every member has answered.
 func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	r := s.r
-	s.complete = s.complete && r.own.State == quorum.Done && r.calls.first(func(p *peer) bool { return p.State != quorum.Done }) == nil
-	if s.kept && !bug.On(bug.SearchBesideKept) {
+	isMissing := func(p *peer) bool { return p.State != quorum.Done }
+	allAnswered := r.own.State == quorum.Done && r.calls.first(isMissing) == nil
+	s.complete = s.complete && allAnswered
+	if s.kept {
+		// A member keeps damaged records, which may have the version. Its client must not be told that the value is gone.
 		s.complete = false
 	}
 	if r.c.view.VotersLost {
@@ -141,7 +143,9 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	}
 	last := lastQuestion()
 	switch {
-	case s.complete && s.question >= last && !bug.On(bug.SeekForgotten):
+	case s.complete && s.question >= last:
+		// No member has the version, so it was deleted and its tombstone removed. If the search went on, each read with
+		// this context would fail as stale.
 		return s.end(now, out)
 	case s.complete && s.question < last, s.question == 0:
 		s.question++
@@ -152,12 +156,9 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 
 // lastQuestion returns the question after which what is still missing was removed.
 func lastQuestion() int {
-	switch {
-	case bug.On(bug.HintsLast):
-		return 0
-	case bug.On(bug.SearchOnce):
-		return 1
-	}
+	// The search asks for hints, then for replicas, and then for both again. Between two answers a fallback may deliver
+	// its hint to an owner, or a node that leaves may pass it to another one. A shorter search could miss the version on
+	// its way, and the client would no longer see what it has seen before.
 	return searchSteps - 1
 }
 

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -24,8 +23,11 @@ type arrivals struct {
 	postponed []*core.Envelope
 }
 
+// isStopping reports whether this node refuses new forwards, as not executed.
 func (c *Coordinator) isStopping() bool {
-	return c.view.Shutdown != core.ShutdownNone && !bug.On(bug.ExecuteWhileStopping)
+	// A write that began now might be unanswered when the process ends. Its sender could not ask another owner to execute
+	// an increment, and the client would get an unknown outcome.
+	return c.view.Shutdown != core.ShutdownNone
 }
 
 // isFinishing reports whether this node stops, and still waits for forwarded writes that it has begun.
@@ -33,10 +35,11 @@ func (c *Coordinator) isFinishing() bool {
 	return c.view.Shutdown == core.ShutdownFinishing && c.arrivals.running > 0
 }
 
-// postpone keeps a forward to the first owner while this node is finishing, and reports whether it did. After the refusal
-// the next owner tests the conditions of the key, and it must find what this node is still writing.
+// postpone keeps a forward to the first owner while this node is finishing, and reports whether it did.
 func (c *Coordinator) postpone(e *core.Envelope, m *core.Forward) bool {
-	mustWait := m.Options.FirstOwner && c.isFinishing() && !bug.On(bug.RefuseWhileFinishing)
+	// After a refusal the next owner tests the conditions of the key. It would not find what this node is still writing,
+	// and two clients could both win a SET NX.
+	mustWait := m.Options.FirstOwner && c.isFinishing()
 	if !mustWait || len(c.arrivals.postponed) >= maxRequests {
 		return false
 	}

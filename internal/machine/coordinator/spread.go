@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -109,14 +108,15 @@ func (s *spreading) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 }
 
 func (s *spreading) settle(now core.Now, out *core.Out) outcome {
-	switch {
-	case s.r.own.State != quorum.Done:
-	case bug.On(bug.RelayAtOnce):
-		return s.answer(now, out)
-	case !s.r.calls.isOpen():
-		return s.end(now, out)
+	if s.r.own.State != quorum.Done {
+		return then(wait)
 	}
-	return then(wait)
+	if s.r.calls.isOpen() {
+		// The other datacentre does not send an acknowledged write again. If this node answered before the other owners
+		// and then lost its disk, they would not get the write.
+		return then(wait)
+	}
+	return s.end(now, out)
 }
 
 func (s *spreading) expire(now core.Now, out *core.Out) outcome {

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -115,13 +114,16 @@ func marksOf(m *core.Followed) marks {
 
 // conclude updates the standby with the marks of both owners, unless too many rows differ.
 func (c *standbyCheck) conclude(ofSource *core.Followed) {
-	s, ours, theirs := &c.standby, marksOf(ofSource), marksOf(c.theirs)
+	s := &c.standby
+	ours := marksOf(ofSource)
+	theirs := marksOf(c.theirs)
 	sourceHas := func(their core.Mark) bool {
 		our, known := ours[their.SortKey]
 		return known && our.Digest == their.Digest
 	}
 	watcherHas := func(their core.Mark) bool {
-		delivered := ours[their.SortKey].Number <= c.cursor.source.Number || bug.On(bug.StandbyTrustsSource)
+		// A slow watcher may not have this state of the source yet. It would skip the row if it moved to the standby.
+		delivered := ours[their.SortKey].Number <= c.cursor.source.Number
 		return delivered && sourceHas(their)
 	}
 	if s.Partial {
@@ -133,12 +135,15 @@ func (c *standbyCheck) conclude(ofSource *core.Followed) {
 	for _, key := range s.Differs {
 		their, known := theirs[key]
 		// The standby sends a changed row anyway. Unless the source has the same state, that may be older than the watcher's.
-		sendsNoOlder := their.Number > s.Number && (sourceHas(their) || bug.On(bug.ChangeMeansNewer))
+		// The cursor must then go on naming the row, or a watcher that resumes elsewhere would keep the older state.
+		sendsNoOlder := their.Number > s.Number && sourceHas(their)
 		if covered := known && (sendsNoOlder || watcherHas(their)); !covered {
 			differs = append(differs, key)
 		}
 	}
-	s.Differs, s.Run, s.Reached = differs, c.theirs.Through.Run, 0
+	s.Differs = differs
+	s.Run = c.theirs.Through.Run
+	s.Reached = 0
 	if c.theirs.Latest > s.Number {
 		s.Reached = c.theirs.Latest
 	}
@@ -152,7 +157,9 @@ func (c *standbyCheck) conclude(ofSource *core.Followed) {
 func (c *standbyCheck) passChanges(watcherHas func(core.Mark) bool) {
 	through := c.theirs.Through.Number
 	for _, their := range c.theirs.Marks {
-		if their.Number > c.standby.Number && !watcherHas(their) && !bug.On(bug.StandbySkipsChange) {
+		if their.Number > c.standby.Number && !watcherHas(their) {
+			// The source may have missed this change. A standby that takes over sends only the changes after its number,
+			// so the watcher would never get the row.
 			through = min(through, their.Number-1)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -131,7 +130,8 @@ func (r *request) start(now core.Now, t task, out *core.Out) outcome {
 // route returns the first step of a client's request, by the present view.
 func (r *request) route(now core.Now, out *core.Out) outcome {
 	if r.readsRows() {
-		r.partition, r.each = r.c.view.ReadLayout().At(r.Position()), false
+		r.partition = r.c.view.ReadLayout().At(r.Position())
+		r.each = false
 		return then(readRows)
 	}
 	owned := r.locate(now, out)
@@ -151,11 +151,14 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	}
 	switch earlier := r.earlierOwners(); {
 	case len(earlier) > 0:
-		r.forwards.handover, r.own.State = handedOver, quorum.Idle
+		r.forwards.handover = handedOver
+		r.own.State = quorum.Idle
 		return outcome{next: forward, owners: earlier}
 	case r.mustRead():
 		return then(read)
-	case r.repeat() != core.NoRepeat && !bug.On(bug.RepeatUnasked):
+	case r.repeat() != core.NoRepeat:
+		// Another owner may have the version of the first try. If this node minted a second one, a write that has seen
+		// only one of them would leave the other in place.
 		return then(readIfPossible)
 	}
 	return then(write)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -101,14 +100,21 @@ func (u *unfinished) takeTurn(now core.Now, unanswered bool) bool {
 
 // findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
 func (r *request) findUnfinished(now core.Now) (version.Dot, bool) {
-	// Of several whole values, a typed get shows only the newest.
-	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 || r.Options.Typed && !r.found.merged.HasCounts() ||
-		!showsTwoLives(r.found.merged, now) || bug.On(bug.ShowFirstVersion) {
+	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 {
 		return version.Dot{}, false
 	}
+	// Of several whole values, a typed get shows only the newest.
+	showsOnlyNewest := r.Options.Typed && !r.found.merged.HasCounts()
+	if showsOnlyNewest || !showsTwoLives(r.found.merged, now) {
+		return version.Dot{}, false
+	}
+
+	// The first version of an overwrite stands beside the values that its coordinator has missed, until the second
+	// version replaces them. A get that did not wait would show siblings, although no writes were concurrent.
 	for i := range r.found.merged.Versions {
 		v := &r.found.merged.Versions[i]
-		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && r.mayBeUnfinished(v.Dot) {
+		isRecent := (now.Wall - time.Duration(v.Timestamp)).Abs() < core.MaxClockError
+		if v.IsPut() && isRecent && r.mayBeUnfinished(v.Dot) {
 			return v.Dot, true
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -57,15 +56,15 @@ func (r *request) layouts() []*ring.Layout {
 	return all
 }
 
-// lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it. They have forgotten
-// the later layouts, so none of them would refuse an outdated one, and a strict read of the real owners would miss the write.
+// lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it.
 func (r *request) lacksConfirmedOwners() bool {
-	if bug.On(bug.WriteWithoutVoters) {
-		return false
-	}
 	view := r.c.view
 	acknowledgesAlone := view.Unadmitted && view.ReadLayout().WriteQuorum(r.c.config.W) == 1
-	return !r.rule.Sloppy && (view.VotersLost || acknowledgesAlone) && !r.c.local.IsFilled(r.partition)
+
+	// New disks have forgotten the later layouts, so none of them would refuse an outdated one. They would acknowledge
+	// the write, and a strict read of the real owners would miss it.
+	mayBeOutdated := view.VotersLost || acknowledgesAlone
+	return !r.rule.Sloppy && mayBeOutdated && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -89,7 +88,8 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 
 // localWrite returns what this node's replica is to mint.
 func (w *writing) localWrite(now core.Now) core.LocalWrite {
-	r, c := w.r, w.r.c
+	r := w.r
+	c := w.r.c
 	agreed := max(c.view.Agreed, r.Format()) // the node that has forwarded the request may have heard of the agreement first
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
@@ -107,12 +107,18 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	}
 	switch {
 	case r.Restore != nil:
-		local.Write, local.More = r.Restore.Writes[0], r.Restore.Writes[1:]
-		if minted := &r.Restore.Minted; !minted.IsEmpty() && !bug.On(bug.MintSliceAgain) { // as if owners had reported this write
-			local.Earlier, local.Known, local.Replaced = core.EarlierPossible, *minted, &minted.Clock
+		local.Write = r.Restore.Writes[0]
+		local.More = r.Restore.Writes[1:]
+		if minted := &r.Restore.Minted; !minted.IsEmpty() {
+			// The key is from a slice that has failed, but that some owner may have stored. Reuse its versions, as if
+			// owners had reported this write. With new versions, readers would see each value twice.
+			local.Earlier = core.EarlierPossible
+			local.Known = *minted
+			local.Replaced = &minted.Clock
 		}
 	case r.Update != nil:
-		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
+		local.Update = r.Update
+		local.Wall = int64(c.commonWall(now))
 		local.Large = r.found.partial.indexed && r.needsOnlyFields()
 		local.Tie = c.view.Clock.TieAt(now)
 	}
@@ -318,7 +324,8 @@ func (w *writing) askSkipped(now core.Now, out *core.Out) (found bool) {
 // end ends a write that was answered. Each owner that may have missed it, and for which no fallback has it, gets a
 // marker, so that it is sent the whole set of the key later.
 func (w *writing) end(now core.Now, out *core.Out) outcome {
-	r, c := w.r, w.r.c
+	r := w.r
+	c := w.r.c
 	invariant.Check(r.minted && r.replied, "a write leaves markers after it was stored and answered")
 	var missed []id.Node
 	for owner := range w.otherOwners {
@@ -329,10 +336,12 @@ func (w *writing) end(now core.Now, out *core.Out) outcome {
 		}
 	}
 	switch {
-	case len(missed) == 0, bug.On(bug.NoMarkers):
+	case len(missed) == 0:
 	case c.view.Leaving && !c.view.Layouts.Owns(c.shard.Self, r.partition):
 		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
 	case !r.standsIn:
+		// After a reduced quorum this node may have the only copy. Without markers the other owners would get it only by
+		// anti-entropy, and the loss of this disk until then would lose the write.
 		c.local.Mark(now, r.Key, missed, out)
 	case w.stamp != c.view.Stamp(): // there may be owners that the hint is not for yet
 		for _, owner := range missed {

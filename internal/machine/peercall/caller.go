@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -84,7 +83,9 @@ func (c *Caller) Count(to *core.Counters) { to.Calls.Retries += c.retries }
 // Ask before each try.
 func (c *Caller) Open(n id.Node) bool {
 	p, _ := c.view.Peer(n)
-	return p.Circuit.State != core.CircuitClosed && !bug.On(bug.IgnoreBreaker)
+	// A peer can be alive and still fail its calls, for example if its disk hangs. Each request that called it would wait
+	// for a timeout.
+	return p.Circuit.State != core.CircuitClosed
 }
 
 // IsReachable reports whether a peer is alive and its breaker is closed.

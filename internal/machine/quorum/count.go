@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -50,10 +49,9 @@ func (t Tally) Result(code core.Code, outcome core.Outcome) core.Result {
 // Count counts the votes of the owners in l.
 func (q *Quorum) Count(l *ring.Layout) Tally {
 	owners := l.Owners(q.Partition)
+	// Read and write quorums overlap only at their full sizes. With one vote less, a read of the other owners could miss
+	// an acknowledged write.
 	t := Tally{Need: q.Need(l), Total: len(owners)}
-	if q.Kind == Write && bug.On(bug.SuccessBelowW) {
-		t.Need--
-	}
 	for _, n := range owners {
 		owner, _ := q.owner(n)
 		switch q.voteOf(l, owner) {
@@ -125,11 +123,9 @@ func (q *Quorum) selfStandsIn(l *ring.Layout) bool {
 // countSpare counts the nodes that can vote for any owner that lacks a fallback: the coordinator if it is no owner, and
 // the fallbacks that may still be asked. Each of them takes back one no.
 func (q *Quorum) countSpare(l *ring.Layout, t *Tally) {
+	// A fallback that votes for one owner is not spare. It stores only one copy, so a second vote would let a write
+	// succeed with fewer than W copies.
 	lacking := len(q.lackFallback(l))
-	if bug.On(bug.CountFallbackTwice) {
-		twice := min(t.Fallbacks, lacking)
-		t.Yes, t.Fallbacks, t.No = t.Yes+twice, t.Fallbacks+twice, max(0, t.No-twice)
-	}
 	if lacking == 0 {
 		return
 	}

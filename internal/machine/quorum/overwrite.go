@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -53,8 +52,7 @@ func (q *Quorum) IsCompared(layouts []*ring.Layout, v Verdict) bool {
 
 // comparedSurplus returns the surplus of the answers with which an overwrite compares its version.
 func (q *Quorum) comparedSurplus(l *ring.Layout, need int) int {
-	if bug.On(bug.CompareUnfilled) {
-		return 0
-	}
+	// An owner with a new disk may have lost the old value. If its answer counted like any other, the overwrite would end
+	// without replacing that value at the owners that still have it.
 	return q.surplus(l, need)
 }

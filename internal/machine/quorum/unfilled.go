@@ -3,7 +3,6 @@ package quorum
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -28,9 +27,12 @@ func (q *Quorum) surplus(l *ring.Layout, need int) int {
 
 // readSurplus returns the surplus of a read, and 0 for other kinds of votes.
 func (q *Quorum) readSurplus(l *ring.Layout) int {
-	if q.Kind != Read || bug.On(bug.CountUnfilled) {
+	if q.Kind != Read {
 		return 0
 	}
+
+	// An owner with a new disk may lack a write that its earlier disk has acknowledged. If its answer counted like any
+	// other, the read could miss that write.
 	return q.surplus(l, q.Need(l))
 }
 

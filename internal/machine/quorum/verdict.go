@@ -3,7 +3,6 @@ package quorum
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -40,7 +39,9 @@ func (q *Quorum) reduce(l *ring.Layout, t Tally) Verdict {
 	switch {
 	case whole == Won || q.Least == 0:
 		return whole
-	case (q.AwaitsVotes() || q.mayAsk(l)) && !bug.On(bug.ReduceAtOnce):
+	case q.AwaitsVotes() || q.mayAsk(l):
+		// A slow node may still vote. Without this wait, a write could be acknowledged with one copy and be lost with one
+		// disk, although a second copy was possible.
 		return Undecided
 	case t.Yes >= q.Least && !q.isRefusedByOwner():
 		return Won
