@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -25,7 +24,10 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 		return
 	}
 	d := decision.State{Number: 1, Format: uint32(m.health.OwnFormat()), Voters: []decision.Disk{m.roster.Self.Disk()}}
-	if len(members) == 1 || bug.On(bug.ServeForming) {
+
+	// With several first members, nobody serves until all have joined. The founder could otherwise acknowledge a write
+	// and lose its disk, and the others would form another cluster without that write.
+	if len(members) == 1 {
 		d.Moved = layout.Name()
 	}
 	m.topology.Start(topology.Datacentre{Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}, Decisions: d})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -15,8 +14,9 @@ import (
 // View returns a new view if something has changed since the last one, otherwise nil. A
 // view contains only durable state. It is never changed later.
 func (m *Machine) View() *core.View {
-	t, r := m.topology, m.roster
-	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksDatacentre() {
+	t := m.topology
+	r := m.roster
+	if !m.mayServe() {
 		return nil
 	}
 	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, t.Revision.OtherLine, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.admission.revision, m.drain.revision) {
@@ -49,6 +49,21 @@ func (m *Machine) View() *core.View {
 		}
 	}
 	return v
+}
+
+// mayServe reports whether the shards may get a view, with which they serve requests.
+func (m *Machine) mayServe() bool {
+	if !m.started {
+		return false
+	}
+	if !m.disk.Serving {
+		// The peers may still prove that the disk is an old copy. The node would have served deleted values by then, and
+		// acknowledged writes on a disk that it must set aside.
+		return false
+	}
+	t := m.topology
+	hasDurableLayout := len(t.Published.Live) > 0 && m.roster.IsPublished()
+	return hasDurableLayout && !t.Forming() && !t.LacksDatacentre()
 }
 
 // peerView returns what the shards know about a peer. A peer without an address gets no

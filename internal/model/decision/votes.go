@@ -121,6 +121,8 @@ func (p *Proposal) Silent() []Disk {
 // decided already. Without a majority, a value that removes one of the remaining voters does not count:
 // only the lost voters can have decided it, and they may run as another cluster.
 func (p *Proposal) Found() (State, bool) {
+	// A proposal without a majority also completes what the remaining voters have accepted. Otherwise two proposers could
+	// each get their votes, for different decisions with one number, and no further decision would ever be made.
 	removed := func(d Disk) bool { _, ok := p.found.FindRemoved(d); return ok }
 	return p.found, p.found.Number != 0 && (p.ByMajority() || !slices.ContainsFunc(p.yes, removed))
 }

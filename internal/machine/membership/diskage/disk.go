@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -113,8 +112,14 @@ type stamps struct {
 // New returns the Disk with the stamps that a store has.
 func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *core.GossipCounters) *Disk {
 	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, confirmedBy: map[id.Node]bool{}, verifiedPeers: map[id.Node]bool{}}
-	d.replacesOld = cfg.HasSetAside && !cfg.ForceServe && (s.Cluster == 0 || s.Fill.Filling) && !bug.On(bug.RefillFromUnverified)
-	d.peerStamps, d.answeredBy = numbers{}, map[*roster.Peer]uint64{}
+
+	// A node that has set an old copy aside takes data only from verified disks. Its peers may have been restored from
+	// old copies too, and it would get the deleted values back from them.
+	needsRefill := s.Cluster == 0 || s.Fill.Filling
+	d.replacesOld = cfg.HasSetAside && !cfg.ForceServe && needsRefill
+
+	d.peerStamps = numbers{}
+	d.answeredBy = map[*roster.Peer]uint64{}
 	maps.Copy(d.peerStamps, s.Remembers)
 	d.stamps = stamps{stamp: s.Stamp, pending: s.Stamp, heard: s.Stamp, heardStored: s.HasHeard}
 	d.votes = newVotes(s)
@@ -124,21 +129,35 @@ func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, count
 	return d
 }
 
-// Begin decides at the start whether peers must confirm the disk. An old copy may
-// contain values whose tombstones are gone. The wall clock may be wrong, or reset
-// together with the disk. So it only decides what happens if no peer answers.
+// Begin decides at the start whether peers must confirm the disk.
 func (d *Disk) Begin(now core.Now) {
-	d.due, d.madeAt, d.lastConfirmation, d.askAt = now.Mono, now.Mono, now.Mono, now.Mono
+	d.due = now.Mono
+	d.madeAt = now.Mono
+	d.lastConfirmation = now.Mono
+	d.askAt = now.Mono
 	age := now.Wall - time.Duration(min(d.stamp, math.MaxInt64))
 	d.old = age > id.MaxDiskAge
 	d.startedEmpty = d.roster.Cluster == 0
 	d.Clock.Number = max(d.Clock.Number, uint64(min(max(now.Wall-now.Steady(), 0), core.MaxVoteNumber/8*7))) // above the numbers of earlier disks
-	d.Confirmed = d.startedEmpty || d.cfg.ForceServe || len(d.roster.Peers) == 0 || bug.On(bug.ServeOldDisk) || !d.old && bug.On(bug.TrustClock)
-	d.Serving, d.Verified = d.Confirmed, d.Confirmed
+	d.Confirmed = !d.needsConfirmation()
+	d.Serving = d.Confirmed
+	d.Verified = d.Confirmed
 	d.serveAt = now.Mono + confirmTimeout
 	if d.old {
 		d.serveAt = core.Never
 	}
+}
+
+// needsConfirmation reports whether a starting node must ask its peers whether its disk is an old copy.
+func (d *Disk) needsConfirmation() bool {
+	if d.startedEmpty || d.cfg.ForceServe {
+		return false
+	}
+
+	// An old copy may have values whose tombstones are gone, and would bring deleted keys back. A recent stamp proves
+	// nothing, because the wall clock may be wrong, or restored together with the disk. So the age of the stamp only
+	// decides what happens if no peer answers.
+	return len(d.roster.Peers) > 0
 }
 
 // StartEmpty notes that this node changes its cluster without any keys. remembers is the stamp
@@ -199,11 +218,13 @@ func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool
 }
 
 // countConfirmations returns how many members of this datacentre have confirmed the disk, and how many must: half of the
-// others, but at most maxConfirmations. Another datacentre may be cut off for long (scenario datacentre-disk).
+// others, but at most maxConfirmations.
 func (d *Disk) countConfirmations() (have, needed int) {
 	others := 0
 	for _, p := range d.roster.Peers {
-		if p.Record.HomeID != d.roster.Self.HomeID && !bug.On(bug.CountAllSites) {
+		if p.Record.HomeID != d.roster.Self.HomeID {
+			// Another datacentre may be cut off for long. If its members counted, a restarted node might not serve until
+			// the link is back.
 			continue
 		}
 		others++
@@ -217,10 +238,13 @@ func (d *Disk) countConfirmations() (have, needed int) {
 // StampSoon makes a new stamp due.
 func (d *Disk) StampSoon(now core.Now) { d.due = now.Mono }
 
-// DuplicateEnded notes that this node has its ID back. Answers did not count until then, so the time for them begins again.
+// DuplicateEnded notes that this node has its ID back.
 func (d *Disk) DuplicateEnded(now core.Now) {
-	d.due, d.askAt = now.Mono, now.Mono
+	d.due = now.Mono
+	d.askAt = now.Mono
 	if !d.Serving {
+		// Answers did not count while the ID was in use, so the time for them begins again. Otherwise an old copy would
+		// serve its deleted values before any peer could expose it.
 		d.serveAt = max(d.serveAt, now.Mono+confirmTimeout)
 	}
 }

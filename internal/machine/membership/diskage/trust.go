@@ -4,14 +4,17 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // noteVerified records that a member, which has confirmed this node's disk, has a verified disk.
 func (d *Disk) noteVerified(p *roster.Peer) {
-	d.hasWitness = d.hasWitness || !p.Record.Fill.IsFilling() || bug.On(bug.EmptyWitness)
+	// A member with a new disk has forgotten this node's stamps, and confirms any disk. As a witness it would verify an
+	// old copy, whose deleted values would then spread.
+	if !p.Record.Fill.IsFilling() {
+		d.hasWitness = true
+	}
 	if d.replacesOld && !d.verifiedPeers[p.Record.ID] {
 		d.verifiedPeers[p.Record.ID] = true
 		d.Revision++
@@ -38,20 +41,22 @@ func (d *Disk) hasAllPeers(set map[id.Node]bool) bool {
 // needsAnswers reports whether there may be members that this node does not trust.
 func (d *Disk) needsAnswers() bool { return !d.Verified || d.replacesOld && d.roster.Cluster != 0 }
 
-// keepsProof reports whether the node keeps the stamp with which its disk was found, and tells its peers no newer stamp. A member
-// that returns can then still prove that the disk is old.
+// keepsProof reports whether the node keeps the stamp with which its disk was found, and tells its peers no newer stamp.
 func (d *Disk) keepsProof() bool {
-	return !d.Verified && (!d.Confirmed || !bug.On(bug.OverwriteProof))
+	// A confirmation is not enough, because old copies confirm each other. With new stamps they would look current after
+	// a restart, and a member that returns would take their deleted values instead of exposing them.
+	return !d.Verified
 }
 
 // Trusts reports whether this node may exchange data with a member.
 func (d *Disk) Trusts(n id.Node) bool {
-	switch {
-	case d.replacesOld && !d.verifiedPeers[n]:
+	if d.replacesOld && !d.verifiedPeers[n] {
+		// The member may run on an old copy, like the one that this node has set aside.
 		return false
-	case bug.On(bug.ServeBeforeConfirmation), d.Confirmed && bug.On(bug.TrustUnverified):
-		return true
 	}
+
+	// Until it is verified, this disk may be an old copy that only other old copies have confirmed. A read repair could
+	// bring its deleted values to the other members before gossip exposes it.
 	return d.Verified || d.confirmedBy[n]
 }
 

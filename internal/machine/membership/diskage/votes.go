@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -61,11 +60,15 @@ func (d *Disk) HandleVoted(p *roster.Peer, number uint64) {
 	if d.answered[p.Record.ID] || d.roster.Duplicate != nil || number > core.MaxVoteNumber {
 		return
 	}
-	if d.answered[p.Record.ID] = true; d.guarded { // the first guard causes a view anyway
+	d.answered[p.Record.ID] = true
+	if d.guarded { // the first guard causes a view anyway
 		d.Revision++
 	}
 	d.Clock.Number = max(d.Clock.Number, number) // otherwise the next start would seem to use an old copy
-	if number > d.lastNumber && !d.startedEmpty && !d.cfg.ForceServe && !bug.On(bug.GuardedYoungDisk) {
+	lacksVote := number > d.lastNumber && !d.startedEmpty
+	if lacksVote && !d.cfg.ForceServe {
+		// The member remembers a vote that the disk lacks, so the disk is a copy, however recent. If it went on voting, a
+		// majority could miss a decided value of a guarded key and decide another one.
 		d.Reverted = true
 	}
 }
@@ -76,13 +79,18 @@ func (d *Disk) advanceVotes(now core.Now) {
 		return
 	}
 	if d.deadAt == 0 {
-		d.deadAt, d.askAt = now.Mono+confirmTimeout, now.Mono
+		d.deadAt = now.Mono + confirmTimeout
+		d.askAt = now.Mono
 	}
 	awaited := func(p *roster.Peer) bool { return d.awaitsAnswer(now.Mono, p) }
-	if d.startedEmpty || d.cfg.ForceServe || !slices.ContainsFunc(d.roster.Peers, awaited) || bug.On(bug.GuardedVoteEarly) {
-		d.MayVote = true
-		d.Revision++
+	needsAnswers := !d.startedEmpty && !d.cfg.ForceServe
+	if needsAnswers && slices.ContainsFunc(d.roster.Peers, awaited) {
+		// Half of the members are not enough, because only one may remember a vote that this disk lacks. With a disk that
+		// has lost a vote, a majority could decide a second value of a guarded key.
+		return
 	}
+	d.MayVote = true
+	d.Revision++
 }
 
 // awaitsAnswer reports whether a member must still say which vote it remembers.

@@ -14,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -47,10 +46,10 @@ func New(s stored.Fill, kept core.Lost, compares bool, t *topology.Topology, r *
 	return f
 }
 
-// Reset is called when this node becomes a member of another cluster. joined says that the cluster existed before, and so
-// may have data: the disk is not filled then.
+// Reset is called when this node becomes a member of another cluster. joined says that the cluster existed before.
 func (f *Filling) Reset(joined bool) {
-	joined = joined && !bug.On(bug.JoinFilled)
+	// An earlier disk of this node may have acknowledged writes in that cluster. If the empty disk counted as filled, its
+	// answers would count for reads, which could miss these writes.
 	f.Disk = stored.Fill{Joined: joined, Filling: joined}
 	f.Revision++
 	f.presume()

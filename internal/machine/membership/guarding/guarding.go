@@ -20,7 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -75,25 +74,37 @@ func (g *Guarding) Advance(reports []core.ShardReport) {
 		return
 	}
 	self := g.roster.Self
-	own := cmp.Or(g.Newest.Renewed, self.Instance)
-	reverted := g.disk.Reverted && g.renewals == 0 && !bug.On(bug.GuardedOldDisk)
-	if reverted || slices.ContainsFunc(reports, func(r core.ShardReport) bool { return r.Guarded.Damaged == own }) {
+	if g.hasLostVotes(reports) {
 		g.renewals++
 		g.Newest.Renewed = max(1, self.Start+g.renewals)
 		g.Stored++
 		g.Revision++
 	}
-	self.Renewed, self.Copied, self.Lag = g.Published.Renewed, 0, core.Lag{}
+	self.Renewed = g.Published.Renewed
+	self.Copied = 0
+	self.Lag = core.Lag{}
 	for i := range reports {
 		self.Lag = self.Lag.Plus(reports[i].Guarded.Lag)
 	}
 	name := g.Newest.Guard.Name
-	if !slices.ContainsFunc(reports, func(r core.ShardReport) bool {
+	isCopying := func(r core.ShardReport) bool {
 		return r.Guarded.Copied != name.Digest || r.Guarded.Disk != g.Acceptor()
-	}) {
+	}
+	if !slices.ContainsFunc(reports, isCopying) {
 		self.Copied = name.Digest
 	}
 	g.roster.SetSelf(self)
+}
+
+// hasLostVotes reports whether this node must become another voter, which copies the guarded keys before it counts.
+func (g *Guarding) hasLostVotes(reports []core.ShardReport) bool {
+	// An old copy of a disk lacks votes that the node has cast, and so does a damaged disk. If it kept its vote, a
+	// majority could miss a decided value and decide another one.
+	if g.disk.Reverted && g.renewals == 0 {
+		return true
+	}
+	own := cmp.Or(g.Newest.Renewed, g.roster.Self.Instance)
+	return slices.ContainsFunc(reports, func(r core.ShardReport) bool { return r.Guarded.Damaged == own })
 }
 
 // Publish notes that Newest is durable.
@@ -107,9 +118,9 @@ func (g *Guarding) Acceptor() uint64 {
 	if g.Published.Guard == nil || !g.disk.MayVote || g.Newest.Renewed != g.Published.Renewed {
 		return 0
 	}
-	if bug.On(bug.GuardedWipedDisk) {
-		return cmp.Or(g.Published.Guard.Live[0].DiskOf(g.roster.Self.ID).Instance, g.roster.Self.Instance)
-	}
+
+	// The node votes as the disk that it has, even if the guard names an earlier one. An empty disk in that one's place
+	// could form a majority with an owner that has missed a decided value, and the value would be lost.
 	return cmp.Or(g.Published.Renewed, g.roster.Self.Instance)
 }
 
@@ -141,14 +152,20 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	}
 }
 
-// mustPrepare reports whether the first guard is due before any request: there are three or more datacentres, and the others have a
-// majority without this one. They could not decide on it once this datacentre is down (scenario first-lock). Two datacentres wait for
-// a request, because with a guard, each cut would fail the backups of clusters that never use guarded keys.
+// mustPrepare reports whether the first guard is due before any request needs it.
 func (g *Guarding) mustPrepare() bool {
 	t := g.topology
-	if len(t.Others) < 2 || t.Agreed() < core.FormatRounds || bug.On(bug.FirstGuardOnDemand) {
+	if len(t.Others) < 2 {
+		// Two datacentres wait for a request. With a guard, each cut would fail the backups of clusters that never use
+		// guarded keys.
 		return false
 	}
+	if t.Agreed() < core.FormatRounds {
+		return false
+	}
+
+	// The other datacentres cannot decide on the first guard once this one is down. They would then grant no lock, even
+	// if they have a majority of the owners.
 	others := 0
 	for _, dc := range t.OthersView() {
 		others += dc.Layouts.Newest().OwnerCount()
@@ -167,9 +184,16 @@ func (g *Guarding) Change(next *decision.Guard) func(decision.State) decision.St
 	}
 }
 
+// isCopying reports whether a disk has yet to report that it has copied the guarded keys for the newest guard.
 func (g *Guarding) isCopying(d decision.Disk) bool {
 	rec, ok := g.roster.Record(d.Node)
-	return (!ok || rec.Acceptor() != d || rec.Copied != g.Newest.Guard.Name.Digest) && !bug.On(bug.GuardedNoCopy)
+	if !ok || rec.Acceptor() != d {
+		return true
+	}
+
+	// The next group must not decide alone until then. A majority with a new owner that has not copied could miss a
+	// decided value.
+	return rec.Copied != g.Newest.Guard.Name.Digest
 }
 
 // wanted returns the group of the newest layouts, or nil if a member's record has not arrived yet.

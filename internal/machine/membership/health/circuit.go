@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -105,13 +104,14 @@ func (h *Monitor) Probed(now core.Now, p *Peer, ok bool) {
 		return
 	}
 	before := p.breaker.Generation()
-	good, bad := 0, 1
+	var successes, failures int
 	if ok {
-		good, bad = 1, 0
+		// Requests avoid a peer whose breaker is open, so only probes can close it. Otherwise this node would avoid a
+		// peer that has recovered for ever.
+		successes = 1
+	} else {
+		failures = 1
 	}
-	if ok && bug.On(bug.NeverClose) {
-		good = 0
-	}
-	p.breaker.Record(now.Mono, before, good, bad)
+	p.breaker.Record(now.Mono, before, successes, failures)
 	h.noteBreakerChange(now, p, before)
 }

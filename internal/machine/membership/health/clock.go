@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -68,20 +67,22 @@ func (h *Monitor) JudgeClock(now core.Now) {
 	offset, known := h.offsetFromPeers(now)
 	switch {
 	case len(h.peers) > 0 && !h.compared:
-		next, offset = core.Clock{}, 0
+		next = core.Clock{}
+		offset = 0
 	case len(h.peers) > 0 && !known:
 		return
 	}
 	h.ClockOffset = offset
 	if !isTolerated(offset) {
-		next.State, next.Offset = core.ClockWrong, offset
+		// The clock also counts as wrong if half of the members share it, because nobody knows which half is right. The
+		// half that is ahead would otherwise drop values as expired that the other half still shows.
+		next.State = core.ClockWrong
+		next.Offset = offset
 		next.Tied = h.halfSharesClock(now)
 	}
-	if next.Tied && bug.On(bug.TrustTiedClock) {
-		next.State = core.ClockRight
-	}
-	if last := h.Clock; next.State != last.State || next.Tied != last.Tied ||
-		max((next.Origin-last.Origin).Abs(), (next.Offset-last.Offset).Abs()) > core.NormalClockError {
+	last := h.Clock
+	drift := max((next.Origin - last.Origin).Abs(), (next.Offset - last.Offset).Abs())
+	if next.State != last.State || next.Tied != last.Tied || drift > core.NormalClockError {
 		h.Clock = next
 		h.Revision++
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/phi"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -114,9 +113,6 @@ func (d *detector) failed(now time.Duration, h *signs, failures uint32) {
 // status returns the status of a peer. It changes at next if there is no sign of life
 // until then.
 func (d *detector) status(now time.Duration, h *signs) (s core.Status, next time.Duration) {
-	if bug.On(bug.NeverSuspect) {
-		return core.Alive, core.Never
-	}
 	next = core.Never
 	failures := h.failures
 	if expires := h.failedAt + d.intervals(failureWindow); now > expires {
@@ -124,6 +120,9 @@ func (d *detector) status(now time.Duration, h *signs) (s core.Status, next time
 	} else if failures > 0 {
 		next = expires + 1
 	}
+
+	// A peer that loses power cannot say so, and only its silence shows it. Without these limits it would count as alive
+	// for ever, and operators could not remove it.
 	mean, deviation := h.gaps.Rhythm(d.prior)
 	suspectAt := h.thresholdAt(mean, deviation, d.suspectAfter[failures])
 	deadAt := h.thresholdAt(mean, deviation, d.deadAfter[failures])

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -28,7 +27,9 @@ func (h *Monitor) Refuse(now core.Now, p *Peer, f core.Format) {
 
 // IsTooOld reports whether a program that reads this format, and none after it, is too old for the cluster.
 func (h *Monitor) IsTooOld(f core.Format) bool {
-	return max(f, core.FormatReleased) < h.agreed() && !bug.On(bug.ServeOlder)
+	// The members use a format as soon as they have agreed on it. An older program that returned would be sent data that
+	// it cannot read.
+	return max(f, core.FormatReleased) < h.agreed()
 }
 
 // updateOlder notes whether a peer's program is too old for the cluster.
@@ -73,11 +74,11 @@ func (h *Monitor) PossibleFormat() core.Format { return h.formatIf(core.FormatNe
 func (h *Monitor) formatIf(unheard core.Format) core.Format {
 	f := h.OwnFormat()
 	for _, p := range h.peers {
-		switch dead := p.Status == core.Dead; {
-		case dead && bug.On(bug.AgreeWithoutDead):
-		case p.Format == 0 && !dead:
+		if p.Format == 0 && p.Status != core.Dead {
 			f = min(f, unheard)
-		default:
+		} else {
+			// Dead members count too. One may return with an older program, and could not read what the others have
+			// written in a newer format.
 			f = min(f, max(p.Format, core.FormatReleased))
 		}
 	}

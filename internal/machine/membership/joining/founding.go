@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -128,20 +127,33 @@ func (jn *Joiner) Advance(now core.Now, accepted bool) (first []core.Member, giv
 	switch f := &jn.founding; {
 	case !jn.roster.CanSend():
 	case jn.expects():
-		if first = jn.firstMembers(now); first == nil {
+		first = jn.firstMembers(now)
+		if first == nil {
 			f.turnSince = core.Never
-		} else if f.turnSince = min(f.turnSince, now.Mono); now.Mono-f.turnSince >= searchRounds*jn.cfg.GossipInterval {
+			return nil, false
+		}
+		f.turnSince = min(f.turnSince, now.Mono)
+		if now.Mono-f.turnSince >= searchRounds*jn.cfg.GossipInterval {
 			return first, false
 		}
 	case jn.topology.Forming():
 		if f.giveUpAt == 0 {
 			f.giveUpAt = now.Mono + time.Duration(float64(formingRounds*jn.cfg.GossipInterval)*(1+jn.rng.Float64()))
 		}
-		founder := jn.topology.Founder()
-		late := founder == jn.roster.Self.Disk() && now.Mono >= f.giveUpAt && !accepted
-		return nil, late || bug.On(bug.LeaveFounder) && jn.roster.IsDead(founder.Node)
+		return nil, jn.mustGiveUp(now, accepted)
 	}
 	return nil, false
+}
+
+// mustGiveUp reports whether this node has waited long enough for the first members of its incomplete cluster.
+func (jn *Joiner) mustGiveUp(now core.Now, accepted bool) bool {
+	founder := jn.topology.Founder()
+	if founder != jn.roster.Self.Disk() {
+		// A member stays even if the founder is silent, because the founder may have completed the cluster and serve. If
+		// the member formed another cluster, there would be two with different data.
+		return false
+	}
+	return now.Mono >= jn.founding.giveUpAt && !accepted
 }
 
 // firstMembers returns the members of the cluster that this node may form: itself and all

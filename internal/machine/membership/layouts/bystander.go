@@ -3,7 +3,6 @@ package layouts
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -54,13 +53,18 @@ func (pl *Planner) change(old, next *ring.Layout) Change {
 // Needs returns why the change waits for a member of the next layout.
 func (c Change) Needs(n id.Node) Need {
 	switch {
-	case c.Involves(n) && !bug.On(bug.SkipDeadOwner):
+	case c.Involves(n):
+		// The member owns or gains a moving partition, so it counts even if it is dead. If reads moved before it has
+		// copied, too few owners would have the acknowledged writes.
 		return NeedsOwner
 	case !c.condition(n).dead, c.decisions.Number == 0:
 		return NeedsAnswer
-	case c.LacksCopy() && !bug.On(bug.SkipBesideLostCopy):
+	case c.LacksCopy():
+		// A moving partition has lost a copy, so the dead member's hints may have the last copy of a write. After the
+		// change, nothing would show that the owners lack it.
 		return NeedsHints
-	case !c.keepsMajority() && !bug.On(bug.MoveToDeadVoters):
+	case !c.keepsMajority():
+		// The members of the next layout become the voters. With half of them dead, the cluster could decide nothing.
 		return NeedsVote
 	}
 	return NeedsNothing
@@ -71,11 +75,12 @@ func (c Change) Involves(n id.Node) bool {
 	return c.anyPartition(func(p ring.Partition) bool { return (c.old.Owns(n, p) || c.next.Owns(n, p)) && c.moves(p) })
 }
 
-// moves reports whether a partition gets other owners. If N, R or W changes, all partitions count as moving, because
-// owners that stay may have to copy them, and must stop using the old quorums (scenario dead-owner-new-quorums).
+// moves reports whether a partition gets other owners, or another N, R or W.
 func (c Change) moves(p ring.Partition) bool {
-	otherQuorums := c.old.Quorums() != c.next.Quorums() && !bug.On(bug.SkipAtNewQuorums)
+	otherQuorums := c.old.Quorums() != c.next.Quorums()
 	if otherQuorums || c.old.OwnerCount() != c.next.OwnerCount() {
+		// Owners that stay may have to copy, and must stop using the old quorums. If R became 1 without a dead owner,
+		// that owner could return and answer a strict read alone, without the writes that it has missed.
 		return true
 	}
 	return slices.ContainsFunc(c.old.Owners(p), func(n id.Node) bool { return !c.next.Owns(n, p) })

@@ -3,16 +3,20 @@ package layouts
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// WaitsForFilled reports whether the change from old to next must wait until the members of next are filled. This is so
-// if a node leaves by choice, because its copies are still needed. The removal or replacement of a node does not wait.
+// WaitsForFilled reports whether the change from old to next must wait until the members of next are filled. The removal
+// or replacement of a node does not wait.
 func WaitsForFilled(old, next *ring.Layout, d *decision.State) bool {
-	if slices.ContainsFunc(old.Members(), func(m ring.Member) bool { return d.IsGone(m.ID, old.Name()) }) || bug.On(bug.LeaveBesideUnfilled) {
+	isGone := func(m ring.Member) bool { return d.IsGone(m.ID, old.Name()) }
+	if slices.ContainsFunc(old.Members(), isGone) {
 		return false
 	}
-	return slices.ContainsFunc(d.Leaving, func(l decision.Leaving) bool { return l.Replacement == "" && old.Has(l.Node) && !next.Has(l.Node) })
+
+	// While a member is not filled, some writes already lack a copy. A node that leaves by choice may have the last one,
+	// so it keeps its partitions until then.
+	leavesByChoice := func(l decision.Leaving) bool { return l.Replacement == "" && old.Has(l.Node) && !next.Has(l.Node) }
+	return slices.ContainsFunc(d.Leaving, leavesByChoice)
 }

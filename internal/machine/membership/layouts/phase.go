@@ -3,7 +3,6 @@ package layouts
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -54,11 +53,17 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 		if !ok && pl.roster.IsGone(member.ID, l) {
 			continue
 		}
-		if bug.On(bug.SyncedByNumber) && ok && rec.Synced.Number == l.Name().Number {
-			continue
+		if !ok {
+			return false
 		}
-		awaited := rec.Synced != l.Name() && change.Needs(member.ID) != NeedsNothing
-		if !ok || awaited || mustBeFilled && rec.Fill.IsFilling() {
+
+		// The whole name must match, because both sides of a cut may have planned a layout with this number. A member
+		// that has copied for the other layout would answer reads without the data.
+		hasCopied := rec.Synced == l.Name()
+		if !hasCopied && change.Needs(member.ID) != NeedsNothing {
+			return false
+		}
+		if mustBeFilled && rec.Fill.IsFilling() {
 			return false
 		}
 	}
@@ -69,7 +74,7 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 // too few owners of each moving partition would answer them. Owners that were removed are not
 // waited for. For the other partitions, reads by both layouts ask the same owners.
 func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
-	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherDatacentre(old) {
+	if pl.comesFromOtherDatacentre(old) {
 		return true
 	}
 	need := old.OwnerCount() - pl.filledAnswers(old) + 1
@@ -83,7 +88,8 @@ func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
 	}
 	change := pl.change(old, next)
 	for p := range old.Partitions() {
-		confirmed, left := 0, 0
+		confirmed := 0
+		left := 0
 		for _, owner := range old.Owners(ring.Partition(p)) {
 			if _, ok := slices.BinarySearch(refusing, owner); ok {
 				confirmed++
@@ -93,18 +99,19 @@ func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
 			}
 		}
 		if confirmed < min(need, left) && change.moves(ring.Partition(p)) {
+			// A coordinator with the old layout could still get a read quorum. If writes went only to the new owners
+			// already, that read would miss them.
 			return false
 		}
 	}
 	return true
 }
 
-// filledAnswers returns how many filled owners must answer a strict read by a layout. Only these can be relied on to refuse it:
-// the other answers may come from new disks, which have forgotten that their nodes refuse the layout.
+// filledAnswers returns how many filled owners must answer a strict read by a layout.
 func (pl *Planner) filledAnswers(l *ring.Layout) int {
-	if bug.On(bug.RetireBesideNewDisk) {
-		return l.ReadQuorum(pl.cfg.R)
-	}
+	// Only filled owners can be relied on to refuse an old layout. The rest of the R answers may come from new disks,
+	// which have forgotten that their nodes refuse it. Counting on all R would let such a read succeed, and miss the
+	// writes to the new owners.
 	return min(l.ReadQuorum(pl.cfg.R), l.Overlap(pl.cfg.W))
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/revision"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -101,8 +100,14 @@ func (pl *Planner) propose(next *ring.Layout) {
 // did. A cluster without decisions has nodes of older releases, which cannot vote.
 func (pl *Planner) begin(next *ring.Layout) bool {
 	t := pl.topology
-	allowed := t.Decisions.AllowsPlan(next.Name()) || t.Decisions.Number == 0 || bug.On(bug.PlanAlone)
-	if !allowed || len(t.Layouts.Live) == 0 || next.Parent() != t.Layouts.Live[0].Name() || t.Layouts.Newest().Name().Compare(next.Name()) >= 0 {
+	allowed := t.Decisions.AllowsPlan(next.Name()) || t.Decisions.Number == 0
+	if !allowed {
+		// This node may be cut off while the others finish another change. If its own plan won afterwards, reads would go
+		// back to the earlier owners, and miss the writes since.
+		return false
+	}
+	followsCurrent := len(t.Layouts.Live) > 0 && next.Parent() == t.Layouts.Live[0].Name()
+	if !followsCurrent || t.Layouts.Newest().Name().Compare(next.Name()) >= 0 {
 		return false
 	}
 	pl.counters.Plans++
@@ -150,8 +155,15 @@ func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
 // with that layout are lost, the cluster goes on from the current one.
 func (pl *Planner) isBehind(current *ring.Layout) bool {
 	d := &pl.topology.Decisions
-	return d.HasMovedPast(current.Name()) && !bug.On(bug.PlanBehind) && slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
-		return p.Record.HomeID == pl.topology.HomeID && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
+	if !d.HasMovedPast(current.Name()) {
+		return false
+	}
+
+	// This node must get the later layout before it plans. A plan from its current one would send reads back to the
+	// earlier owners, which lack the writes since.
+	return slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
+		mayHaveLayout := p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout)
+		return p.Record.HomeID == pl.topology.HomeID && mayHaveLayout
 	})
 }
 
@@ -202,7 +214,8 @@ func (pl *Planner) UpdateSelf(votes bool) {
 	if newest == nil || !pl.roster.IsPublished() {
 		return
 	}
-	stamp, self := pl.topology.Published.Stamp(), pl.roster.Self
+	stamp := pl.topology.Published.Stamp()
+	self := pl.roster.Self
 	all := func(has func(core.ShardReport) bool) bool {
 		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return !has(r) })
 	}
@@ -215,7 +228,10 @@ func (pl *Planner) UpdateSelf(votes bool) {
 	self.Delivered = all(func(r core.ShardReport) bool {
 		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
 	})
-	keeps := self.Fill.Kept != core.KeptNone && !bug.On(bug.StopWithKept)
+
+	// The damaged records that a node keeps may have the last copy of a write. If the node counted as having left, its
+	// operator would give up the disk.
+	keeps := self.Fill.Kept != core.KeptNone
 	pl.HasLeft = pl.finishedLeaving(self.Delivered && !keeps, votes)
 	self.State = pl.ownState(self.Stamp)
 	pl.roster.SetSelf(self)

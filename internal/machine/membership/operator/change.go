@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -211,9 +210,9 @@ func (a *applier) removeDisk(m core.MemberStatus, replacement id.Node) bool {
 		a.refuse("%s is %v; use 'dynamo leave %s', or stop it first and wait until 'dynamo status' shows it as dead", m.ID, m.Status, m.ID)
 	default:
 		a.state = a.state.WithRemoved(decision.Removal{Disk: m.Disk()}).WithTakenOver(a.layout).WithoutLeaving(m.ID)
-		if !bug.On(bug.KeepEarlierVoter) {
-			a.state = a.state.WithoutVoter(m.ID)
-		}
+
+		// The node may still be a voter with an earlier disk. Later decisions could wait for that vote for ever.
+		a.state = a.state.WithoutVoter(m.ID)
 		if replacement != "" {
 			a.state = a.state.WithLeaving(decision.Leaving{Disk: m.Disk(), Replacement: replacement})
 		}
@@ -222,10 +221,10 @@ func (a *applier) removeDisk(m core.MemberStatus, replacement id.Node) bool {
 	return false
 }
 
-// mayLose reports whether the cluster can lose what it has lost now. Writes are at risk as soon
-// as W owners of a partition are lost, because a write may be on these alone.
+// mayLose reports whether the cluster can lose what it has lost now.
 func (a *applier) mayLose() bool {
-	partitions, worst := 0, 0
+	partitions := 0
+	worst := 0
 	for _, l := range a.st.Layouts.Live {
 		for p := range l.Partitions() {
 			lost := 0
@@ -234,11 +233,8 @@ func (a *applier) mayLose() bool {
 					lost++
 				}
 			}
-			most := l.WriteQuorum(a.st.Quorums.W)
-			if bug.On(bug.WarnAtLastCopy) {
-				most = l.OwnerCount()
-			}
-			if lost >= most {
+			if lost >= l.WriteQuorum(a.st.Quorums.W) {
+				// It is not enough that some owner remains. An acknowledged write may be on the W lost owners alone.
 				partitions++
 			}
 			worst = max(worst, lost)
@@ -276,8 +272,13 @@ func (a *applier) isLost(n id.Node) bool {
 	if m == nil {
 		return true
 	}
+	if m.Fill.IsFilling() {
+		// A new disk may lack what the earlier one has acknowledged. If it counted as a copy, an operator could remove
+		// the last node with a write, and get no warning.
+		return true
+	}
 	_, removed := a.state.FindRemoved(m.Disk())
-	return removed || m.Status == core.Dead || m.Fill.IsFilling() && !bug.On(bug.RemoveBesideUnfilled)
+	return removed || m.Status == core.Dead
 }
 
 // replace gives the partitions of one node to another one, which must have none.
@@ -368,7 +369,7 @@ func (a *applier) cancel() {
 	before := a.state
 	live := a.st.Layouts.Live
 	stable := live[0]
-	if copying := a.st.Layouts.Phase == core.PhaseCopy && (a.state.Moved.Compare(a.layout.Name()) < 0 || bug.On(bug.CancelMoved)); copying {
+	if a.mayCancelLayout() {
 		if !a.state.HasReplaced(a.layout.Name()) {
 			a.state.Cancelled = a.layout.Name()
 		}
@@ -391,13 +392,23 @@ func (a *applier) cancel() {
 	}
 	a.state.Fallbacks = a.state.Fallbacks.WithLimit(stable.FallbackLimit())
 	if a.state.Replicas != 0 {
-		a.state.Replicas, a.state.Quorums = stable.Replicas(), stable.Quorums()
+		a.state.Replicas = stable.Replicas()
+		a.state.Quorums = stable.Quorums()
 	}
 	switch {
 	case a.state.Equal(&before):
 		a.note("there is nothing to cancel: no node leaves, and the layout does not change")
 	case a.state.Cancelled != before.Cancelled && layouts.IsWanted(a.layout, layouts.WantedByStatus(a.st, &a.state, stable), &a.state):
+		// The operator would get "ok", and the copying would only begin again from the start.
 		a.refuse("the same change would begin again, because cancelling does not undo a removal, a node's weight or zone, or the copies of a datacentre; " +
 			"'dynamo layout' shows what the change waits for")
 	}
+}
+
+// mayCancelLayout reports whether a layout change is under way whose new owners answer no reads yet.
+func (a *applier) mayCancelLayout() bool {
+	// This node may still show the phase of copying after the voters have moved the reads. Other nodes may write only to
+	// the new owners by then, and going back would lose these writes.
+	readsMoved := a.state.Moved.Compare(a.layout.Name()) >= 0
+	return a.st.Layouts.Phase == core.PhaseCopy && !readsMoved
 }

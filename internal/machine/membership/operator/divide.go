@@ -1,11 +1,11 @@
 package operator
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -136,8 +136,17 @@ func (a *applier) removeDatacentre(name string) {
 	dc, planned := a.state.DatacentreNamed(name)
 	before := len(a.state.Removed)
 	for i := range a.st.Members {
-		if m := &a.st.Members[i]; (m.Datacentre == name || lost != nil && m.HomeID == lost.ID) && !a.removeWith(m, name, lost) {
+		m := &a.st.Members[i]
+		usesLostLayout := lost != nil && m.HomeID == lost.ID
+		if m.Datacentre != name && !usesLostLayout {
+			continue
+		}
+		if reason := a.removalBlocker(m, name, lost); reason != "" {
+			a.refuse("%s", reason)
 			return
+		}
+		if m.Datacentre == name {
+			a.state = a.state.WithRemoved(decision.Removal{Disk: m.Disk()})
 		}
 	}
 	switch {
@@ -153,11 +162,9 @@ func (a *applier) removeDatacentre(name string) {
 	case !a.change.Force && (lost != nil || len(a.state.Removed) > before):
 		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are lost for good", name)
 		return
-	case lost != nil && bug.On(bug.RemovalsEnd):
-		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name})
 	case lost != nil:
-		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name}).WithRemovalsOf(&lost.Decisions)
-		a.state.Format = max(a.state.Format, lost.Decisions.Format) // the other datacentres have data in this format too
+		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name})
+		a.inheritDecisions(&lost.Decisions)
 	}
 	if len(dc.Founders) > 0 {
 		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: dc.ID(), Name: name})
@@ -166,27 +173,41 @@ func (a *applier) removeDatacentre(name string) {
 	a.mayLoseGuarded()
 }
 
+// inheritDecisions takes over the decisions of a removed datacentre that must outlast it.
+func (a *applier) inheritDecisions(lost *decision.State) {
+	// A disk that only that datacentre has removed could otherwise return, and bring back values whose tombstones are
+	// gone.
+	a.state = a.state.WithRemovalsOf(lost)
+	a.state.Format = max(a.state.Format, lost.Format) // the other datacentres have data in this format too
+}
+
 // isRemovedDatacentre reports whether the nodes of this datacentre have removed a datacentre.
 func (a *applier) isRemovedDatacentre(name string) bool {
 	return slices.ContainsFunc(a.state.RemovedDatacentres, func(r decision.RemovedDatacentre) bool { return r.Name == name })
 }
 
-// removeWith removes a member with a datacentre, and reports whether that is possible. Nodes of other datacentres may wait
-// in the lost datacentre for copies of their own. They have no data, and join again by themselves.
-func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core.Datacentre) bool {
-	here := lost == nil || m.HomeID != lost.ID
-	waits := m.Datacentre != datacentre && m.Delivered && !lost.Layouts.HasPartitions(m.ID)
-	switch {
-	case here && (a.layout.Has(m.ID) || datacentre == a.state.Home):
-		a.refuse("%s has the same copies as this node; remove its nodes one by one", m.ID)
-		return false
-	case (m.Status == core.Alive || m.Status == core.Suspected) && !waits:
-		a.refuse("%s is %v; a datacentre can be removed when none of its nodes answers", m.ID, m.Status)
-		return false
-	case m.Datacentre == datacentre:
-		a.state = a.state.WithRemoved(decision.Removal{Disk: m.Disk()})
+// removalBlocker returns why a member prevents the removal of the named datacentre, or "". lost is nil if that datacentre
+// has no replicas of its own.
+func (a *applier) removalBlocker(m *core.MemberStatus, name string, lost *core.Datacentre) string {
+	// A member can be configured for one datacentre and still use the layout of another. If it uses that of this node,
+	// its removal would drop replicas of this datacentre.
+	usesLostLayout := lost != nil && m.HomeID == lost.ID
+	if !usesLostLayout && (a.layout.Has(m.ID) || name == a.state.Home) {
+		return fmt.Sprintf("%s has the same copies as this node; remove its nodes one by one", m.ID)
 	}
-	return true
+
+	// A node of a further datacentre may wait in the lost one for replicas of its own. It stores nothing and joins again
+	// by itself, so it may keep running.
+	isGuest := m.Datacentre != name
+	if isGuest && m.Delivered && !lost.Layouts.HasPartitions(m.ID) {
+		return ""
+	}
+
+	// Any other running member could still accept writes, which would be lost.
+	if m.Status == core.Alive || m.Status == core.Suspected {
+		return fmt.Sprintf("%s is %v; a datacentre can be removed when none of its nodes answers", m.ID, m.Status)
+	}
+	return ""
 }
 
 func (a *applier) isDrained(datacentre string) bool {

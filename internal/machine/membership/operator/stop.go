@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -33,7 +32,9 @@ func (a *applier) stop(n id.Node) {
 		a.refuse("the disk of %s hangs, so the cluster already works without it; if the disk does not recover, stop the node without this check", n)
 	case m.Status != core.Alive && !m.Stopped:
 		a.refuse("%s does not answer", n)
-	case m.Fill.Kept != core.KeptNone && !bug.On(bug.StopWithKept):
+	case m.Fill.Kept != core.KeptNone:
+		// The other owners may have lost the same records. If this node returned with an empty disk, they would be gone
+		// for good.
 		a.refuse("%s keeps damaged tables, which may have the only copy of some writes; 'dynamo status' says what to do", n)
 	case m.Fill.IsFilling():
 		if a.isOnlyUnfilled(n) && a.hasMajoritiesWithout(n) {
@@ -49,13 +50,19 @@ func (a *applier) stop(n id.Node) {
 	}
 }
 
-// isOnlyUnfilled reports whether no other owner of a node's partitions is unfilled. Two such owners may be the only ones
-// that have a write (scenario two-unfilled-stop).
+// isOnlyUnfilled reports whether no other owner of a node's partitions is unfilled.
 func (a *applier) isOnlyUnfilled(n id.Node) bool {
 	l := a.st.Layouts.Reading()
 	for p := range ring.Partition(l.Partitions()) {
+		if !l.Owns(n, p) {
+			continue
+		}
 		for _, o := range l.Owners(p) {
-			if m := a.st.Member(o); o != n && l.Owns(n, p) && m != nil && m.Fill.IsFilling() && !bug.On(bug.StopBesideUnfilled) {
+			m := a.st.Member(o)
+			isUnfilled := m != nil && m.Fill.IsFilling()
+			if o != n && isUnfilled {
+				// The two may have acknowledged a write alone. If both could stop and get empty disks again, it would be
+				// lost.
 				a.refuse("%s and %s both have new disks, and may be the only nodes that have some writes; wait until one of them is filled", n, o)
 				return false
 			}
@@ -64,8 +71,7 @@ func (a *applier) isOnlyUnfilled(n id.Node) bool {
 	return true
 }
 
-// hasCompared reports whether a member has compared its partitions with the other owners since a disk was last lost. That
-// disk may have had the only other copy of a write, as a hint (scenario lost-hint-then-stop).
+// hasCompared reports whether a member has compared its partitions with the other owners since a disk was last lost.
 func (a *applier) hasCompared(m *core.MemberStatus) bool {
 	disks := core.DisksDigest(a.layout, func(n id.Node) uint64 {
 		if member := a.st.Member(n); member != nil {
@@ -73,9 +79,13 @@ func (a *applier) hasCompared(m *core.MemberStatus) bool {
 		}
 		return 0
 	})
-	if m.Compared == 0 || m.Compared == disks || !a.layout.HasFallbacks() || !a.layout.Has(m.ID) || bug.On(bug.StopUncompared) {
+	isOutdated := m.Compared != 0 && m.Compared != disks
+	if !isOutdated || !a.layout.HasFallbacks() || !a.layout.Has(m.ID) {
 		return true
 	}
+
+	// The lost disk may have had the only other copy of a write, as a hint. If this member stopped and returned with an
+	// empty disk, the write would be lost.
 	a.refuse("%s has not compared its data with the other owners since the nodes or their disks have changed, and may be the only one that has some writes; wait until it has done so", m.ID)
 	return false
 }

@@ -4,21 +4,23 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// Merge merges the records in a member's message. A sender that has missed the removal of another node may have the
-// record of an earlier disk of it, so this record is ignored.
+// Merge merges the records in a member's message.
 func (r *Roster) Merge(now core.Now, sender *core.Member, state *core.GossipState) {
 	for _, rec := range state.Members {
 		own := rec.ID == sender.ID
-		if own || rec.ID == r.Self.ID || !r.topology.MayHaveMissedRemoval(sender, state, rec.ID) || bug.On(bug.AcceptEarlierDisk) {
-			r.mergeRecord(now, rec, own)
+		isOfThirdNode := !own && rec.ID != r.Self.ID
+		if isOfThirdNode && r.topology.MayHaveMissedRemoval(sender, state, rec.ID) {
+			// The record may be of an earlier disk, which the removal does not name. The removed node would return as a
+			// dead member, and layout changes would wait for it.
+			continue
 		}
+		r.mergeRecord(now, rec, own)
 	}
 }
 
@@ -150,14 +152,18 @@ func PersistentPart(rec core.Member) core.Member {
 	return rec
 }
 
-// Obey forgets the peers that new decisions have removed. The programs of the others may be too old by now.
-//
-// newly has the nodes of the new removals. This node may know such a node by an earlier disk, because it has missed a
-// replacement. So it forgets the node with any disk, unless it runs.
+// Obey forgets the peers that new decisions have removed. The programs of the others may be too old by now. newly has the
+// nodes of the new removals.
 func (r *Roster) Obey(now core.Now, s *decision.State, newly []id.Node) {
 	r.removePeers(func(p *Peer) bool {
+		if topology.Removes(s, &p.Record) {
+			return true
+		}
+
+		// This node may have missed a replacement, and know a removed node by an earlier disk. That record would stay as
+		// a dead member, and layout changes would wait for it. So the node is forgotten with any disk, unless it runs.
 		runs := p.Health.EverHeard && p.Health.Status == core.Alive
-		return topology.Removes(s, &p.Record) || slices.Contains(newly, p.Record.ID) && !runs && !bug.On(bug.KeepEarlierDisk)
+		return slices.Contains(newly, p.Record.ID) && !runs
 	})
 	r.health.Recheck(now)
 }

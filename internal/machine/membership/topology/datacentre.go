@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -118,13 +117,15 @@ func (t *Topology) noteDatacentres(state *core.GossipState) {
 	t.unheard = slices.DeleteFunc(ids, func(id string) bool { return id == state.DatacentreID })
 }
 
-// LacksDatacentre reports whether this node does not know the layouts of all datacentres since it has joined. It must not serve then,
-// because its writes would not reach them (scenario unheard-datacentre).
+// LacksDatacentre reports whether this node does not know the layouts of all datacentres since it has joined.
 func (t *Topology) LacksDatacentre() bool {
 	if len(t.unheard) > 0 {
 		t.unheard = slices.DeleteFunc(t.unheard, func(id string) bool { return t.Knows(id) || t.IsRemovedDatacentre(id) })
 	}
-	return len(t.unheard) > 0 && !bug.On(bug.ServeWithoutSites)
+
+	// The node must not serve until then. Its writes would not reach the unknown datacentre, and it would acknowledge
+	// them even with quorum=each.
+	return len(t.unheard) > 0
 }
 
 // takeLayouts takes the layouts of another datacentre, if they are newer and valid.
@@ -219,14 +220,15 @@ func (t *Topology) dropRemovedDatacentres() {
 	}
 }
 
-// FillsDatacentre reports whether a new datacentre may still copy its data from the owners in a layout. They must keep it until then
-// (scenario fill-moved).
+// FillsDatacentre reports whether a new datacentre may still copy its data from the owners in a layout.
 func (t *Topology) FillsDatacentre(l *ring.Layout, d *decision.State) bool {
+	// The layout must stay until then. Otherwise the new datacentre could copy from a former owner that has given its
+	// keys away, and would miss these keys.
 	_, fills := FilledDatacentre(l, d, func(id string) core.LayoutState {
 		layouts, _ := t.State(id)
 		return layouts
 	})
-	return fills && !bug.On(bug.LeaveFilling)
+	return fills
 }
 
 // FilledDatacentre returns a new datacentre that may still copy its data from the owners in a layout. layoutsOf returns what is known

@@ -4,20 +4,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // Diverges reports whether a decision of a datacentre is on another line than the decisions that this node knows.
-//
-// An operator may have accepted the loss of all voters while the real cluster was only cut off. If a node of one line took the
-// higher numbers of the other, it would follow owners that have never copied its keys, and drop its guarded keys.
 func (t *Topology) Diverges(datacentreID string, number uint64, line decision.Line) bool {
-	if bug.On(bug.MixLines) {
-		return false
-	}
+	// An operator may have accepted the loss of all voters while the real cluster was only cut off. If a node of one line
+	// took the higher numbers of the other, it would follow owners that have never copied its keys, and drop its guarded
+	// keys.
 	_, known := t.State(datacentreID)
 	return known.Diverges(number, line)
 }

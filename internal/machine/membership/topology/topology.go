@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -187,13 +186,20 @@ func (t *Topology) AnyDecisions(holds func(*decision.State) bool) bool {
 
 // Removes reports whether decisions have removed a member's disk, alone or with its datacentre.
 func Removes(s *decision.State, rec *core.Member) bool {
-	_, removed := s.FindRemoved(rec.Disk())
-	return removed || s.HasRemovedDatacentre(rec.HomeID) && !bug.On(bug.RemoveKnownDisks)
+	if _, removed := s.FindRemoved(rec.Disk()); removed {
+		return true
+	}
+
+	// The removal of a datacentre cannot name all its disks: one may have joined while the link was cut. That disk could
+	// otherwise return, and bring back values whose tombstones are gone.
+	return s.HasRemovedDatacentre(rec.HomeID)
 }
 
 // IsRemoved reports whether a member's disk was removed from the cluster.
 func (t *Topology) IsRemoved(rec *core.Member) bool {
-	return !bug.On(bug.AcceptRemoved) && t.AnyDecisions(func(s *decision.State) bool { return Removes(s, rec) })
+	// Tombstones are removed without asking such a disk. If members accepted its messages or records, however new, it
+	// could return and bring deleted keys back.
+	return t.AnyDecisions(func(s *decision.State) bool { return Removes(s, rec) })
 }
 
 // NewlyRemoved returns the nodes of the disks that s has removed, and the known decisions have not.
@@ -231,11 +237,15 @@ func (t *Topology) RemovalOf(rec *core.Member) (name string, d decision.State) {
 // ObeyRemoval returns an error if decisions have removed this node's disk, alone or with its datacentre. If they did so by
 // force, this node goes on with those that were removed with it.
 func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.State) (expelled bool, err error) {
+	if !Removes(s, self) {
+		return false, nil
+	}
+
+	// The members refuse all messages of a removed disk, so a node that went on with it could never return. After
+	// core.ErrRemoved it sets its data aside, and joins as an empty node.
 	r, _ := s.FindRemoved(self.Disk())
 	dc, whole := s.FindRemovedDatacentre(t.HomeID)
 	switch {
-	case !Removes(s, self) || bug.On(bug.KeepRemovedDisk):
-		return false, nil
 	case r.Forced:
 		t.ExpelledBy = from
 		return true, nil

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -24,18 +23,22 @@ func (u *Upkeep) WatchTrial(now core.Now) {
 	}
 }
 
-// upgradeComplete reports whether this datacentre should decide on the newest format, although no request needs it. Members that
-// are not alive delay this, because operators may be taking them back to the older release (scenario going-back). If
-// another datacentre has decided, this one follows, so that the format stays if that datacentre is removed.
+// upgradeComplete reports whether this datacentre should decide on the newest format, although no request needs it.
 func (u *Upkeep) upgradeComplete(now core.Now) bool {
 	switch {
 	case core.Format(u.topology.Decisions.Format) == core.FormatNewest:
 		return false
 	case u.topology.Agreed() == core.FormatNewest:
+		// Another datacentre has decided. This one follows, so that the format stays if that datacentre is removed.
 		return true
 	}
-	allAlive := !slices.ContainsFunc(u.roster.Peers, func(p *roster.Peer) bool { return p.Health.Status != core.Alive })
-	return u.health.Format() == core.FormatNewest && now.Mono-u.health.FormatsSince >= trialPeriod && (allAlive || bug.On(bug.AgreeWhileDown))
+	isDown := func(p *roster.Peer) bool { return p.Health.Status != core.Alive }
+	if slices.ContainsFunc(u.roster.Peers, isDown) {
+		// An operator may be taking that member back to the older release. After the decision the cluster would refuse
+		// it, and no downgrade would be possible.
+		return false
+	}
+	return u.health.Format() == core.FormatNewest && now.Mono-u.health.FormatsSince >= trialPeriod
 }
 
 // requireFormat returns the change by which all members must read a format.

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -172,12 +171,10 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 	return nothing, nil
 }
 
-// needsAdmission reports whether this node is a voter with an earlier disk. It cannot wait until a layout change has ended and
-// all voters are updated, because the change may wait for its refill, and the refill for its admission.
+// needsAdmission reports whether this node is a voter with an earlier disk.
 func (u *Upkeep) needsAdmission() bool {
-	if bug.On(bug.AdmitOnlyStable) {
-		return false
-	}
+	// The admission cannot wait until a layout change has ended and all voters are updated. The change may wait for this
+	// node's refill, and the refill for its admission, so neither would ever end.
 	self := u.roster.Self.Disk()
 	return slices.ContainsFunc(u.topology.Decisions.Voters, func(voter decision.Disk) bool { return voter.Node == self.Node && voter != self })
 }

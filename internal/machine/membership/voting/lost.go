@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -44,13 +43,10 @@ func (v *Voting) areLost(voters []decision.Disk) bool {
 }
 
 // mayDecideWithoutVoters reports whether an operator has accepted a loss, or removes nodes by force.
-//
-// A node cannot tell that all voters are lost. It may have its decisions from a member that has been away, while the cluster
-// has got further voters. If new disks then decided by themselves, they would grant locks that the real cluster has granted.
 func (v *Voting) mayDecideWithoutVoters() bool {
-	if bug.On(bug.AdmitOwnDisk) {
-		return true
-	}
+	// A node cannot tell that all voters are lost. It may have its decisions from a member that has been away, while the
+	// cluster has got further voters. If new disks then decided by themselves, they would grant locks that the real
+	// cluster has granted.
 	return v.current.AcceptsLoss || len(v.current.Lost) > 0
 }
 

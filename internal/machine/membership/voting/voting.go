@@ -7,7 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -154,9 +153,10 @@ func (v *Voting) isOfOwnHistory(s *decision.State) bool {
 	return v.isOfOwnDatacentre(s) && !v.topology.Diverges(v.topology.HomeID, s.Number, s.Line)
 }
 
-// isOfOwnDatacentre reports whether decisions that came with a vote are those of this node's datacentre. The voters of a new
-// datacentre leave their old one at different times, and votes do not name a datacentre (scenario late-votes). Decisions about a
-// division come by gossip.
+// isOfOwnDatacentre reports whether decisions that came with a vote are those of this node's datacentre.
 func (v *Voting) isOfOwnDatacentre(s *decision.State) bool {
-	return s.Home == v.topology.Decisions.Home || bug.On(bug.MixDecisions)
+	// The voters of a new datacentre leave their old one at different times, and votes do not name a datacentre. After a
+	// late vote, the new datacentre would otherwise follow the decisions of the old one. Decisions about a division come
+	// by gossip.
+	return s.Home == v.topology.Decisions.Home
 }
