@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -106,8 +105,10 @@ func (m *Machine) begin(now core.Now, l *lead, out *core.Out) {
 		}
 	}
 	l.scope = m.scope(m.view.HomeID, l.target, dead)
-	needsAll := m.view.Drain != 0 && !bug.On(bug.DrainSkipsDead)
-	if lacksMember := needsAll && len(dead) > 0; lacksMember || !l.scope.canPass() {
+
+	// A drain skips no node. A dead one may have the only copy of a write, which would be lost with the datacentre.
+	lacksMember := m.view.Drain != 0 && len(dead) > 0
+	if lacksMember || !l.scope.canPass() {
 		l.due = core.Never
 		return
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -128,7 +127,9 @@ func (m *Machine) reviewLinks() {
 			return
 		}
 		l := *cmp.Or(m.findLink(source, target), &link{Link: core.Link{Source: source, Target: target}})
-		if l.Drained != 0 && !m.isCurrent(&l.drainedIn) && !bug.On(bug.DrainOutlivesRestart) {
+		if l.Drained != 0 && !m.isCurrent(&l.drainedIn) {
+			// The drain needs another barrier, for example after a restart. The node may have started from a snapshot
+			// that lacks the drain, and acknowledged writes that the target does not have.
 			l.Drained = 0
 		}
 		l.Progress = core.BarrierProgress{}

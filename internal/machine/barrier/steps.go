@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -34,7 +33,9 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	if p := m.partFor(now, e, q); p != nil {
 		answer.Msg = m.advance(p, q)
 	}
-	if q.Progress.Step == core.StepSync && !bug.On(bug.BarrierSkipsSync) {
+	if q.Progress.Step == core.StepSync {
+		// The answer waits until the compared data is durable. Otherwise a power loss could take writes from the target
+		// after the barrier has reported that it has them.
 		out.SendsHeld = append(out.SendsHeld, answer)
 	} else {
 		out.Sends = append(out.Sends, answer)
@@ -87,6 +88,7 @@ func (m *Machine) advance(p *part, q *core.Barrier) *core.BarrierReply {
 	return reply
 }
 
+// beginStep starts this shard's work for the present step of a barrier.
 func (m *Machine) beginStep(p *part) {
 	inSource := p.source.id == m.view.HomeID
 	// A node that leaves passes its hints to other nodes, so it must finish before they look at their own.
@@ -95,11 +97,16 @@ func (m *Machine) beginStep(p *part) {
 	p.undelivered = nil
 	for i := m.config.Shard; i < p.source.layout.Partitions(); i += m.config.Shards {
 		switch partition := ring.Partition(i); {
-		case inSource && delivers && !bug.On(bug.BarrierSkipsHints):
+		case inSource && delivers:
+			// A write may be only in hints. The owners in both datacentres would be equal without it, and the barrier
+			// would pass although the target lacks the write.
 			p.undelivered = append(p.undelivered, partition)
-		case inSource && p.step == core.StepCross && !bug.On(bug.BarrierTrustsMarkers):
+		case inSource && p.step == core.StepCross:
+			// Markers do not show all that the target lacks: a node may crash after it has acknowledged a write, and
+			// before it stores the marker. So the owners compare their data.
 			m.cross(p, partition)
-		case !inSource && p.step == core.StepSpread && !bug.On(bug.BarrierSkipsSpread):
+		case !inSource && p.step == core.StepSpread:
+			// A write may have reached only one owner in the target, and reads of the others would miss it.
 			m.spread(p, partition)
 		}
 	}
@@ -111,9 +118,11 @@ func (m *Machine) cross(p *part, partition ring.Partition) {
 	if i < 0 {
 		return
 	}
-	if targets := p.owners(p.target, partition); i < len(targets) || !bug.On(bug.BarrierPairsOwners) {
-		m.comparer.Require(p.job, partition, targets[i%len(targets)])
-	}
+
+	// Every owner compares, even if the target has fewer owners. Those without a partner of their own may be the only
+	// ones with a write, and the barrier would pass without it.
+	targets := p.owners(p.target, partition)
+	m.comparer.Require(p.job, partition, targets[i%len(targets)])
 }
 
 // spread compares a partition with the owners that follow this node. So each pair of owners compares once.
@@ -132,8 +141,10 @@ func (m *Machine) remaining(p *part) (left int, waitsFor id.Node) {
 		return m.comparer.Remaining(p.job)
 	}
 	drains := p.source.id == m.view.HomeID && p.source.drain != 0
-	if p.step == core.StepBegin && drains && m.local.HasClients() && !bug.On(bug.DrainSkipsRequests) {
-		return 1, m.config.Self // a drain first waits for the running requests of clients
+	if p.step == core.StepBegin && drains && m.local.HasClients() {
+		// A drain first waits for the running requests of clients. Such a write could otherwise be executed after the
+		// barrier, and the target would lack it.
+		return 1, m.config.Self
 	}
 	p.undelivered = slices.DeleteFunc(p.undelivered, func(partition ring.Partition) bool {
 		needed := m.deliveryNeeds(p, partition)
@@ -156,7 +167,7 @@ func (m *Machine) deliveryNeeds(p *part, partition ring.Partition) id.Node {
 	}
 	// Hints for whole datacentres repeat what local owners get, and never end under load. But after a lost disk they can be the
 	// last copy, so a drain waits for them.
-	awaitsTarget := p.source.drain != 0 || bug.On(bug.BarrierTrustsMarkers)
+	awaitsTarget := p.source.drain != 0
 	for _, h := range pending {
 		forDatacentre := slices.ContainsFunc(m.view.OtherDatacentres, func(s core.Datacentre) bool { return s.Owner == h.Target })
 		switch {

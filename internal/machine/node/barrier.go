@@ -4,7 +4,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // barrierLocal implements barrier.Local with one method of each machine.
@@ -14,5 +13,9 @@ type barrierLocal struct {
 	*replica.Replica
 }
 
-// refusesClients reports whether this datacentre drains. The runtime refuses requests too, but some may be in the queue already.
-func (s *Shard) refusesClients() bool { return s.view.Drain != 0 && !bug.On(bug.DrainServes) }
+// refusesClients reports whether this datacentre drains.
+func (s *Shard) refusesClients() bool {
+	// A write that was acknowledged after the barrier of the drain might be only in this datacentre when the operator
+	// turns it off. The runtime refuses requests too, but some may be in the queue already.
+	return s.view.Drain != 0
+}

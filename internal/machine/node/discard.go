@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -80,7 +79,9 @@ func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
 		d.Hints = append(d.Hints, p)
 		remove(core.HintTallyKey(p))
 	}
-	if (data || d.Lost.Overlaps(core.RowIndexRange(p))) && !bug.On(bug.DiscardKeepsIndex) { // its watchers may have seen a lost row
+	if data || d.Lost.Overlaps(core.RowIndexRange(p)) {
+		// With an incomplete index, ranges would lack rows. A new index also resets the watchers, which may have seen a
+		// row that is lost.
 		d.Writes = append(d.Writes, core.Write{Key: core.ReindexKey(p)})
 	}
 	if mark := core.DueKey(p, core.DueMark, 0, nil); d.Lost.Overlaps(mark, core.DueKey(p+1, core.DueMark, 0, nil)) {
@@ -92,7 +93,9 @@ func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
 func (d *Discard) planControl(store core.Store, s *stored.State, self id.Node, name uint64) (err error) {
 	var out core.Out
 	fill := s.Fill
-	if len(d.Data) > 0 && !bug.On(bug.DiscardFilled) {
+	if len(d.Data) > 0 {
+		// The discarded records may have acknowledged writes. If their partitions stayed filled, this node's answers
+		// would count for reads, which could miss these writes.
 		disk := handoff.Disk{Store: store, Self: self, Cluster: s.Cluster, Layouts: s.Layouts, Joined: fill.Joined}
 		if out.Writes, err = disk.Unfill(d.Data); err != nil {
 			return err
@@ -106,7 +109,9 @@ func (d *Discard) planControl(store core.Store, s *stored.State, self id.Node, n
 	if fill != s.Fill {
 		stored.Write(&out, stored.FillRecord, stored.EncodeFill(fill))
 	}
-	if d.Vote && !bug.On(bug.DiscardKeepsVote) {
+	if d.Vote {
+		// The node has lost promises or accepted values of guarded keys, so it becomes another voter, which must copy
+		// first. With its old vote, a majority could miss a decided value and decide another one.
 		stored.WriteGuard(&out, stored.Guard{Guard: s.Guard.Guard, Renewed: name})
 	}
 	d.Writes = append(d.Writes, out.Writes...)

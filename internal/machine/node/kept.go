@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -18,16 +17,19 @@ func MayCompareKept(st *core.ClusterStatus) bool {
 // CompareKept compares the records that a running node has discarded with its store. It calls missing with each key of which the
 // store lacks a version. If the result is zero, the kept records may be removed as soon as the store is durable.
 func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wall time.Duration, missing func(core.Key)) (core.Kept, error) {
-	result, l := core.Kept{Lost: d.Lost, Compared: true}, st.Layouts.Reading()
-	filled := !st.Member(st.Self).Fill.IsFilling() || bug.On(bug.ForgetKeptTombstone)
+	result := core.Kept{Lost: d.Lost, Compared: true}
+	l := st.Layouts.Reading()
+	filled := !st.Member(st.Self).Fill.IsFilling()
 	expiredBy := int64(0)
 	if st.Clock == core.ClockRight {
 		expiredBy = int64(wall - core.MaxClockError)
 	}
 	err := eachUncovered(store, d, func(key []byte, r *replica.KeptRecord) error {
 		p := l.At(core.DataPosition(key))
-		// Damage can uncover a tombstone that was removed. Only filled owners prove that (scenario last-tombstone-kept).
-		if copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p); copied && r.IsRemoved(expiredBy) {
+		// Damage can uncover a tombstone that was removed, but only a filled owner can tell. Otherwise this may be the
+		// last copy of the tombstone, and without it a hint could bring the deleted value back.
+		copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p)
+		if copied && r.IsRemoved(expiredBy) {
 			return nil
 		}
 		missing(core.KeyAt(key))
@@ -44,7 +46,11 @@ func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wal
 		})
 	}
 	result.Guarded = keepsGuarded && st.Guarded().Lost > 0
-	if replaced := err == nil && len(result.Missing) == 0 && !keepsGuarded; replaced || bug.On(bug.RemoveKeptEarly) {
+
+	// The end of the refill is not enough, because the other owners may have lost the same versions. The kept records are
+	// then the last copy of acknowledged writes.
+	replaced := err == nil && len(result.Missing) == 0 && !keepsGuarded
+	if replaced {
 		return core.Kept{}, nil
 	}
 	return result, err

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -61,13 +60,14 @@ func (c *Control) Shutdown() core.Shutdown { return c.shutdown.phase }
 // shutdownDue returns the Mono at which the present phase ends, or core.Never.
 func (c *Control) shutdownDue() time.Duration {
 	s := &c.shutdown
-	if bug.On(bug.StopAtOnce) && (s.phase == core.ShutdownFinishing || s.phase == core.ShutdownLingering) {
-		return s.since
-	}
+
+	// The node answers each forward before it ends. A peer must not repeat an increment that gets no answer, so its
+	// client would get an unknown outcome.
 	switch s.phase {
 	case core.ShutdownFinishing:
 		isBusy := func(r core.ForwardReport) bool { return !r.Finished }
-		if c.view != nil && slices.ContainsFunc(s.shards, isBusy) && !bug.On(bug.StopUnfinished) {
+		if c.view != nil && slices.ContainsFunc(s.shards, isBusy) {
+			// The announcement waits, because a peer that hears it soon gives up on the writes that still run here.
 			return s.since + finishTimeout
 		}
 	case core.ShutdownAnnouncing:
@@ -76,7 +76,9 @@ func (c *Control) shutdownDue() time.Duration {
 		}
 	case core.ShutdownLingering:
 		// A peer first asks for this node's clock, by a forward without a write. If none has asked, no write is under way.
-		if latest := s.latestForward(); latest != 0 && !bug.On(bug.StopWithoutLingering) {
+		if latest := s.latestForward(); latest != 0 {
+			// Some shards of a peer may not know of the announcement yet. Their forwards need a refusal, so that they can
+			// go to another owner.
 			return min(max(s.since, latest)+quietTime+c.longestTrip(), s.since+lingerTimeout)
 		}
 	case core.ShutdownNone, core.ShutdownDone:

@@ -28,6 +28,8 @@ func (r *Replica) MintNew(w core.LocalWrite) (version.Siblings, core.Code) {
 func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalResult) {
 	context := w.Context
 	if w.Overwrite {
+		// An overwrite covers only versions that have arrived. If it also covered a write that is still on its way from
+		// another datacentre, that acknowledged write would be lost although nobody has seen it.
 		context = rec.set.Clock.Join(context)
 	}
 	epoch := rec.epoch
