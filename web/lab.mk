@@ -21,7 +21,7 @@ lab-serve: ## build the laboratory, serve it at LAB_ADDR and open it in a browse
 lab-check: bug-overlay ## replay the laboratory's challenges without their rules, and test its page in Chromium
 	@$(GO) test $(WITH_BUGS) -vet=off ./internal/testkit/lab -run 'Rules?$$'
 	@cd web && $(GO) test $(WITH_BUGS) -vet=off -count=1 ./lab
-	@cd web && GOOS=js GOARCH=wasm $(GO) vet -tags simbugs -trimpath ./lab/wasm
+	@cd web && GOOS=js GOARCH=wasm $(GO) vet -trimpath ./lab/wasm
 
 .PHONY: lab-speed
 lab-speed: bug-overlay ## measure the laboratory's frames a second, with five nodes and 100 requests a second

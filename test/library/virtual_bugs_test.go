@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // The power cuts and checks of the virtual tests find seeded bugs, and pass without a bug.

@@ -5,7 +5,7 @@ package antientropy
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 func TestCellsNeedTheirCheck(t *testing.T) {

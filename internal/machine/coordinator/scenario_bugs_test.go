@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // Each scenario must fail when its safety rule is switched off. `go test -v` prints how.

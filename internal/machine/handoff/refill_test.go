@@ -9,10 +9,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

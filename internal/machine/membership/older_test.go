@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )

@@ -5,7 +5,7 @@ package membership_test
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

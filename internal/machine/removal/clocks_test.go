@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

@@ -5,8 +5,8 @@ package replica
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // The audit must notice in random histories when a rule for lives is missing.

@@ -9,10 +9,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

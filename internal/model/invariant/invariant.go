@@ -1,7 +1,5 @@
 package invariant
 
-import "github.com/dynamo-kv/dynamo/internal/model/bug"
-
 // Check panics in tests and in the simulator unless the claim holds. The claim is a sentence that says what is true.
 func Check(holds bool, claim string) {
 	if !holds && Checking() {
@@ -16,9 +14,6 @@ func Require(holds bool, claim string) {
 	}
 }
 
-// broken panics, unless a seeded bug is on: these must be found by their effect on clients.
 func broken(claim string) {
-	if !bug.Any() {
-		panic("dynamo: broken invariant: " + claim)
-	}
+	panic("dynamo: broken invariant: " + claim)
 }

@@ -198,7 +198,7 @@ func check(pkg string, file *ast.File) []string {
 	if groupOf(pkg) < 0 {
 		return []string{"move " + pkg + " into a folder of groups()"}
 	}
-	withoutIO := groupOf(pkg) <= groupOf(lastWithoutIO) && pkg != "internal/model/bug" // it has an atomic switch for tests
+	withoutIO := groupOf(pkg) <= groupOf(lastWithoutIO)
 	var problems []string
 	for _, spec := range file.Imports {
 		name, err := strconv.Unquote(spec.Path.Value)

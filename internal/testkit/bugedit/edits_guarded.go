@@ -1,6 +1,6 @@
 package bugedit
 
-import "github.com/dynamo-kv/dynamo/internal/model/bug"
+import "github.com/dynamo-kv/dynamo/internal/testkit/bug"
 
 func guardedEdits() packageEdits {
 	return packageEdits{

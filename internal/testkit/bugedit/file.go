@@ -13,7 +13,7 @@ import (
 )
 
 // bugFolder has the package with the switches.
-const bugFolder = "internal/model/bug"
+const bugFolder = "internal/testkit/bug"
 
 // bugImport follows the package clause of an edited file.
 const bugImport = `; import seededbug "github.com/dynamo-kv/dynamo/` + bugFolder + `"`

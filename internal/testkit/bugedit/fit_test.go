@@ -15,11 +15,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 const root = "../../.."
@@ -31,6 +32,23 @@ func TestEditsFit(t *testing.T) {
 	for folder, edits := range all {
 		if err := checkEdits(imports, folder, edits); err != nil {
 			t.Errorf("%v\nMend the edit in internal/testkit/bugedit, so that it turns the same rule off.", err)
+		}
+	}
+}
+
+func TestEachBugHasAnEdit(t *testing.T) {
+	source, err := os.ReadFile(filepath.Join(root, bugFolder, "bug.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared := regexp.MustCompile(`Bug = "(.+)"`).FindAllSubmatch(source, -1)
+	if len(declared) == 0 {
+		t.Fatal("bug.go declares no bug")
+	}
+	edits := slices.Concat(slices.Collect(maps.Values(allEdits()))...)
+	for _, match := range declared {
+		if !slices.ContainsFunc(edits, func(e edit) bool { return e.bug == bug.Bug(match[1]) }) {
+			t.Errorf("the bug %s has no edit", match[1])
 		}
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// overlayMark is a file that the overlay adds to package bug, for [bug.Available].
+const overlayMark = "package bug\n\nfunc init() { hasOverlay = true }\n"
+
 // packageEdits has the edits of some packages, by their folders from the root of the repository.
 type packageEdits map[string][]edit
 
@@ -37,7 +40,7 @@ func WriteOverlay(root, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	sources := map[string]string{}
+	sources := map[string]string{bugFolder + "/overlay.go": overlayMark}
 	for folder, edits := range allEdits() {
 		changed, err := editPackage(os.DirFS(root), folder, edits)
 		if err != nil {

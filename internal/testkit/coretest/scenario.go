@@ -3,7 +3,7 @@ package coretest
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // Scenario plays a sequence of events in which a rule prevents a failure.

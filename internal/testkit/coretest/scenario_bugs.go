@@ -5,7 +5,7 @@ package coretest
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // RunScenariosWithBugs turns on the bug of each scenario, and checks that the scenario ends in

@@ -6,6 +6,6 @@
 // cannot be copied, so it goes back by playing the script again.
 //
 // The checkers of package sim judge all that the clients see, with the version graphs of package audit. The action
-// "off" turns a safety rule off with its seeded bug, and needs the build tag simbugs. Seeded bugs hold for the whole
+// "off" turns a safety rule off with its seeded bug, and needs the overlay of package bugedit. Seeded bugs hold for the whole
 // process, so with this tag only one goroutine may use sessions.
 package lab

@@ -1,6 +1,6 @@
 package lab
 
-import "github.com/dynamo-kv/dynamo/internal/model/bug"
+import "github.com/dynamo-kv/dynamo/internal/testkit/bug"
 
 // Scene is a step of the tour.
 type Scene struct {

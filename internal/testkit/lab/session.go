@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 const (
@@ -57,7 +59,7 @@ func (s *Session) Do(text string) error {
 		return errors.New("the nodes and the seed of a running cluster cannot change; begin with a new one")
 	}
 	*s.script = next
-	setBugs(w.off)
+	bug.Set(w.off...)
 	for i := w.at.done; i < len(next.actions) && next.actions[i].after == w.at.since && !w.isOver(); i++ {
 		if w.execute(&next.actions[i]); w.results[i].refused {
 			return errors.New(w.results[i].Text)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -142,8 +142,8 @@ func duplicate(w *world, a *action) error {
 
 func setRule(on bool) func(*world, *action) error {
 	return func(w *world, a *action) error {
-		if !hasBugs {
-			return errors.New("this program cannot turn rules off; build it with -tags simbugs")
+		if !bug.Available() {
+			return errors.New("this program cannot turn rules off; it needs the overlay of make bug-overlay")
 		}
 		w.off = slices.DeleteFunc(w.off, func(b bug.Bug) bool { return b == a.rule })
 		if !on {
@@ -152,7 +152,7 @@ func setRule(on bool) func(*world, *action) error {
 		if !on && !slices.Contains(w.everOff, a.rule) {
 			w.everOff = append(w.everOff, a.rule)
 		}
-		setBugs(w.off)
+		bug.Set(w.off...)
 		return nil
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -38,7 +38,7 @@ type world struct {
 }
 
 func newWorld(s *Script) *world {
-	setBugs(nil)
+	bug.Set(bug.None)
 	w := &world{script: s, load: load{rng: core.Stream(s.seed, "lab/load")}}
 	w.cluster = sim.NewCluster(s.seed, s.nodes, w.watch)
 	return w
@@ -47,7 +47,7 @@ func newWorld(s *Script) *world {
 // run moves to a position, or less far if stop returns true. stop is called after each event and each action. The
 // run also ends at maxLength.
 func (w *world) run(to position, stop func() bool) {
-	setBugs(w.off)
+	bug.Set(w.off...)
 	for w.at.before(to) && !w.isOver() {
 		w.step(to)
 		if stop() {

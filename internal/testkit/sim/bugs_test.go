@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -133,7 +133,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.GuardedForgetPromise, bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
 		bug.GuardedListVolatile, bug.GuardedCopyDecides,
 	}
-	source, err := os.ReadFile("../../model/bug/bug.go")
+	source, err := os.ReadFile("../bug/bug.go")
 	if err != nil {
 		t.Fatal(err)
 	}

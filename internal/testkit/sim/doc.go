@@ -35,7 +35,7 @@
 //
 //   - A fault: add its kind to fault.go, when it happens to plan.go, its effect to inject.go, and whom it touches to trouble.go.
 //   - A checker: add its type to newCheckers, and a seeded bug that it finds.
-//   - A seeded bug: add its name to internal/model/bug, a branch on bug.On to the machine, and its limit
+//   - A seeded bug: add its name to package bug, its edit to package bugedit, and its limit
 //     of seeds to bugs_test.go.
 //   - A seed that has failed: write a scenario that fails without the fix. A seed takes another course whenever the code changes.
 package sim

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

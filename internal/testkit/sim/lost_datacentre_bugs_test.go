@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // TestLostDatacentreNeedsItsRule checks that a disk which the others have never heard of brings deleted values back.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 func TestUpgradeNeedsItsRule(t *testing.T) {

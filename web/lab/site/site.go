@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/bugedit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/lab"
 	"github.com/dynamo-kv/dynamo/web/bundle"
 )
@@ -75,9 +76,13 @@ func buildWasm(source string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a leftover file does no harm
+	overlay, err := bugedit.WriteOverlay(filepath.Join(source, "../.."), dir)
+	if err != nil {
+		return nil, err
+	}
 	path := filepath.Join(dir, "lab.wasm")
 	const noInlining = "-gcflags=github.com/dynamo-kv/...=-l" // it saves a tenth of the size
-	if _, err := runGo(source, "build", "-tags=simbugs", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", noInlining, "-o", path, "./wasm"); err != nil {
+	if _, err := runGo(source, "build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-ldflags=-s -w", noInlining, "-o", path, "./wasm"); err != nil {
 		return nil, err
 	}
 	program, err := os.ReadFile(path)

@@ -7,10 +7,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/diskage"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/guarding"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/upkeep"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )

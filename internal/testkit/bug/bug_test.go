@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 // declared returns the bugs in bug.go, None excluded.
@@ -31,11 +31,5 @@ func TestNamesAreDistinct(t *testing.T) {
 			t.Errorf("two bugs have the name %q", b)
 		}
 		seen[b] = true
-	}
-}
-
-func TestNoneIsNeverOn(t *testing.T) {
-	if bug.On(bug.None) {
-		t.Error("None is on")
 	}
 }
