@@ -51,7 +51,7 @@ func (c *call) flush(ctx context.Context) error {
 	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout}
 	for {
 		var page rules.KeysPage
-		err := retryForFlush(func() (r core.Result, err error) {
+		err := c.retryForFlush(func() (r core.Result, err error) {
 			page, r, err = rules.ListKeys(ctx, c.session.server.Backend, q)
 			return r, err
 		})
@@ -74,7 +74,7 @@ func (c *call) deleteAll(ctx context.Context, keys [][]byte) error {
 			break
 		}
 		deletes.Go(func() error {
-			return retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, key), nil })
+			return c.retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, key), nil })
 		})
 	}
 	return deletes.Wait()
@@ -91,7 +91,7 @@ func (c *call) deleteGuarded(ctx context.Context, key []byte) core.Result {
 }
 
 // retryForFlush repeats a request until it succeeds, the node stops or the tries are used up.
-func retryForFlush(request func() (core.Result, error)) error {
+func (c *call) retryForFlush(request func() (core.Result, error)) error {
 	for try := 1; ; try++ {
 		switch r, err := request(); {
 		case err != nil, r.Code == core.CodeOK:
@@ -99,6 +99,10 @@ func retryForFlush(request func() (core.Result, error)) error {
 		case try == flushTries, r.Code == core.CodeStopped:
 			return r.Code.Info().Err
 		}
-		<-time.After(flushPause)
+		select {
+		case <-time.After(flushPause):
+		case <-c.session.server.stopped:
+			return core.CodeStopped.Info().Err
+		}
 	}
 }

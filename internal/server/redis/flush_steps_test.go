@@ -1,7 +1,9 @@
 package redis
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -39,5 +41,26 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		}
 		b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
 		b.wantReply("+OK")
+	})
+}
+
+func TestCloseEndsThePauseOfFlush(t *testing.T) {
+	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	withStepper(t, func(b *stepper) {
+		b.wantWaiting(0)
+		b.server.Backend = withLayout{b, layout}
+		b.ask("SELECT 2", "+OK")
+		b.send("FLUSHDB")
+		b.answer("guarded_list ", core.Result{Code: core.CodeTimeout})
+		b.wantWaiting(0) // the pause has begun
+		began := time.Now()
+		b.server.Close()
+		b.wantReply(fmt.Sprintf("-ERR FLUSHDB has not deleted all keys (%v); send it again", core.CodeStopped.Info().Err))
+		if took := time.Since(began); took > 0 {
+			b.t.Errorf("FLUSHDB has gone on for %v", took)
+		}
 	})
 }

@@ -47,7 +47,7 @@ func TestTimeoutNamesOtherWrites(t *testing.T) {
 		b.send("INCR a")
 		b.answerGuarded(core.OpGuardedGet, "a", core.CodeNotFound)
 		for range 4 {
-			<-time.After(b.server.Limits.Timeout / 4)
+			time.Sleep(b.server.Limits.Timeout / 4)
 			b.answerGuarded(core.OpGuardedWrite, "a", core.CodeConditionFailed)
 		}
 		b.wantReply("-ERR timeout: other writes of the key have come first")

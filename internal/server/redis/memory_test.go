@@ -99,7 +99,7 @@ func TestPipelineIsSentBeforeItIsRead(t *testing.T) {
 		}
 		c := p.connect()
 		c.send(commands.String())
-		<-time.After(10 * rules.MaxStall) // nobody needs the memory
+		time.Sleep(10 * rules.MaxStall) // nobody needs the memory
 		c.want(replies.String())
 	})
 }
@@ -116,7 +116,7 @@ func TestTooLongPipelineGetsAnError(t *testing.T) {
 		withPages(t, pageBytes, littleFree, func(p *pages) {
 			c := p.connect()
 			c.send(strings.Repeat("GET k\r\n", 100))
-			<-time.After(pause)
+			time.Sleep(pause)
 			c.send(strings.Repeat("GET k\r\n", manyPages))
 			all, err := io.ReadAll(c)
 			n := strings.Count(string(all), p.reply)
@@ -132,7 +132,7 @@ func TestSlowReaderGetsAllReplies(t *testing.T) {
 		c := p.connect()
 		go func() { _, _ = io.WriteString(c, strings.Repeat("GET k\r\n", manyPages)) }()
 		for range manyPages / 500 {
-			<-time.After(refuseAfter - time.Second)
+			time.Sleep(refuseAfter - time.Second)
 			c.want(strings.Repeat(p.reply, 500))
 		}
 	})
@@ -148,7 +148,7 @@ func TestStalledReadersLeaveMemory(t *testing.T) {
 		other := p.connect()
 		other.send("MGET" + strings.Repeat(" k", 50) + "\r\n")
 		other.want("*50\r\n" + strings.Repeat(p.reply, 50))
-		<-time.After(rules.MaxStall + 2*rules.StallInterval)
+		time.Sleep(rules.MaxStall + 2*rules.StallInterval)
 		if p.server.memory.IsShort(0) {
 			t.Errorf("the stalled clients still have %d bytes", p.server.memory.Held()-p.others)
 		}
@@ -178,11 +178,11 @@ func TestArrivingCommandsShareMemory(t *testing.T) {
 		}
 		_ = c.Close()
 
-		<-time.After(silentFor + time.Second)
+		time.Sleep(silentFor + time.Second)
 		c = p.connect()
 		c.send(large)
 		c.want("+OK\r\n")
-		<-time.After(2 * silentFor) // the time limit has ended with the command
+		time.Sleep(2 * silentFor) // the time limit has ended with the command
 		c.send("PING\r\n")
 		c.want("+PONG\r\n")
 	})

@@ -100,7 +100,7 @@ func (c *recorded) want(without string, commands ...string) {
 	if _, err := io.WriteString(c.conn, strings.Join(commands, "\r\n")+"\r\n"); err != nil {
 		c.t.Fatal(err)
 	}
-	<-time.After(time.Second) // virtual time, in which refused requests are repeated
+	time.Sleep(time.Second) // virtual time, in which refused requests are repeated
 	synctest.Wait()
 	if got := strings.Join(c.without, ", "); got != without || c.requests < len(commands) {
 		c.t.Errorf("%.80q: of %d requests, %q miss a write of the connection; want %q", commands, c.requests, got, without)
@@ -161,7 +161,7 @@ func TestConnectionKeepsItsLatestWrites(t *testing.T) {
 func TestConnectionForgetsOldWrites(t *testing.T) {
 	withRecorder(t, func(c *recorded) {
 		c.want("", "SET k 1")
-		<-time.After(recentFor - 2*time.Second)
+		time.Sleep(recentFor - 2*time.Second)
 		c.want("", "GET k")
 		c.want("get k", "GET k")
 	})

@@ -68,20 +68,22 @@ type Server struct {
 	bookmarks bookmarks
 	previous  atomic.Bool // returnsPrevious is true, and stays so
 
-	stop       context.CancelFunc // ends watchRights
+	stop       context.CancelFunc // ends watchRights, and closes stopped
+	stopped    <-chan struct{}    // ends the pauses of commands that try again
 	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
 }
 
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
-	s.catalogue = newCatalogue()
-	s.scripts = script.NewEngine(s.catalogue.specs)
-	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
-	s.conns = frame.NewAsyncServer(s.serve)
-	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
+	s.stopped = ctx.Done()
+	s.catalogue = newCatalogue()
+	s.scripts = script.NewEngine(s.catalogue.specs)
+	s.batches = batch.New(batch.Options{Do: s.do, Stopped: s.stopped, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
+	s.conns = frame.NewAsyncServer(s.serve)
+	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	if o.Users != nil {
 		s.background.Go(func() { s.watchRights(ctx) })
 	}
@@ -100,10 +102,10 @@ func (s *Server) Leave() {
 
 // Close closes all connections and waits for their goroutines. The backend must have answered all requests.
 func (s *Server) Close() {
+	s.stop()
 	s.conns.Close()
 	s.batches.Wait()
 	s.broker.Close()
-	s.stop()
 	s.background.Wait()
 }
 

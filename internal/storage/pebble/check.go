@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -68,7 +67,7 @@ type checker struct {
 func (c *checker) pebbleOptions() *pebble.Options {
 	c.disk = vfs.NewFailStop(c.fs, nil)
 	o := Options{Options: storage.Options{FS: c.fs}.WithDefaults()}
-	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(atomic.Bool))
+	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(gentlePacer))
 	library.FS = c.fs
 	library.ReadOnly = true
 	return library

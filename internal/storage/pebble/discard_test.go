@@ -198,7 +198,7 @@ func TestDiscardDamage(t *testing.T) {
 				}
 				o.ScrubInterval = scrubInterval
 				e := mustOpen(t, o)
-				<-time.After(scrubInterval + time.Minute)
+				time.Sleep(scrubInterval + time.Minute)
 				if missing := checkLayers(t, e, lost); missing == 0 || missing > c.most || e.Stats().Scrub.Found > 0 {
 					t.Errorf("%d keys are lost, want 1 to %d; scrubbing: %+v", missing, c.most, e.Stats().Scrub)
 				}
@@ -218,7 +218,7 @@ func compactAway(t *testing.T, fs vfs.FS, table string, lost core.Lost) {
 			t.Fatalf("%s stays", table)
 		}
 		mustCommit(t, e, string(layeredKey(n*37%layeredKeys))+"+", layeredValue(1, n), core.NoSync)
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 	}
 	checkLayers(t, e, lost)
 	mustClose(t, e)
@@ -324,7 +324,7 @@ func TestRefusedDiscard(t *testing.T) {
 			t.Fatalf("scrubbing ends with %v", err)
 		}
 		e = mustOpen(t, o)
-		<-time.After(scrubInterval + time.Minute)
+		time.Sleep(scrubInterval + time.Minute)
 		if found := e.Stats().Scrub.Found; found != 2 {
 			t.Errorf("the start and scrubbing have found %d places, want 2", found)
 		}

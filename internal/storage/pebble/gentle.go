@@ -19,11 +19,29 @@ const (
 	longestPause = 200 * time.Millisecond
 )
 
+// gentlePacer decides whether compactions pause. With the zero value they never do.
+type gentlePacer struct {
+	reclaiming atomic.Bool     // a compaction of the reclaimer runs
+	closing    <-chan struct{} // see Engine.closing
+}
+
+// pause waits in proportion to the time that a compaction has worked.
+func (p *gentlePacer) pause(worked time.Duration) {
+	if !p.reclaiming.Load() {
+		return
+	}
+	select {
+	case <-time.After(min(longestPause, pauseShare*worked)):
+	case <-p.closing:
+		// Close waits for the compaction, and no requests are left that need the core.
+	}
+}
+
 // gentleFS slows down compactions while the reclaimer works. Otherwise a compaction would use a whole core
 // for a second or more, and requests would wait. Nobody waits for the reclaimer.
 type gentleFS struct {
 	vfs.FS
-	active *atomic.Bool
+	pacer *gentlePacer
 }
 
 // Create implements vfs.FS.
@@ -32,7 +50,7 @@ func (g gentleFS) Create(name string, c vfs.Category) (vfs.File, error) {
 	if err != nil || c != compactionCategory {
 		return f, err
 	}
-	return &gentleFile{File: f, active: g.active, began: time.Now()}, nil
+	return &gentleFile{File: f, pacer: g.pacer, began: time.Now()}, nil
 }
 
 // Unwrap returns the underlying file system.
@@ -40,17 +58,15 @@ func (g gentleFS) Unwrap() vfs.FS { return g.FS }
 
 type gentleFile struct {
 	vfs.File
-	active *atomic.Bool
-	began  time.Time // of the work since the last pause
+	pacer *gentlePacer
+	began time.Time // of the work since the last pause
 }
 
 // Write implements vfs.File.
 func (f *gentleFile) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
 	if worked := time.Since(f.began); worked >= workTime {
-		if f.active.Load() {
-			<-time.After(min(longestPause, pauseShare*worked))
-		}
+		f.pacer.pause(worked)
 		f.began = time.Now()
 	}
 	return n, err

@@ -1,7 +1,6 @@
 package pebble
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,15 +20,15 @@ func (s slowFS) Create(name string, c vfs.Category) (vfs.File, error) {
 type slowFile struct{ vfs.File }
 
 func (f slowFile) Write(p []byte) (int, error) {
-	<-time.After(workTime)
+	time.Sleep(workTime)
 	return f.File.Write(p)
 }
 
 // Compactions pause between their writes while the reclaimer works. Nothing else does.
 func TestGentleCompactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		active := new(atomic.Bool)
-		fs := gentleFS{slowFS{faultfs.NewDisk().FS()}, active}
+		pacer := new(gentlePacer)
+		fs := gentleFS{slowFS{faultfs.NewDisk().FS()}, pacer}
 		for _, c := range []struct {
 			category vfs.Category
 			active   bool
@@ -39,7 +38,7 @@ func TestGentleCompactions(t *testing.T) {
 			{compactionCategory, false, workTime},
 			{"pebble-memtable-flush", true, workTime},
 		} {
-			active.Store(c.active)
+			pacer.reclaiming.Store(c.active)
 			f, err := fs.Create("table", c.category)
 			if err != nil {
 				t.Fatal(err)
@@ -54,6 +53,20 @@ func TestGentleCompactions(t *testing.T) {
 			if err := f.Close(); err != nil {
 				t.Fatal(err)
 			}
+		}
+	})
+}
+
+func TestClosingEndsGentlePause(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		closing := make(chan struct{})
+		pacer := &gentlePacer{closing: closing}
+		pacer.reclaiming.Store(true)
+		time.AfterFunc(time.Millisecond, func() { close(closing) })
+		began := time.Now()
+		pacer.pause(workTime)
+		if took := time.Since(began); took != time.Millisecond {
+			t.Errorf("the pause took %v, although the engine closed after 1ms", took)
 		}
 	})
 }

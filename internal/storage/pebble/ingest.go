@@ -59,7 +59,7 @@ type ingest struct {
 }
 
 func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop, filter *keyFilter, log *writeback.Log) *ingester {
-	library := o.pebbleOptions(disk, nil, new(stallCounter), new(atomic.Bool))
+	library := o.pebbleOptions(disk, nil, new(stallCounter), new(gentlePacer))
 	library.EnsureDefaults()
 	g := &ingester{
 		db: db, disk: disk, filter: filter, log: log, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),

@@ -2,7 +2,6 @@ package pebble_test
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -68,9 +68,7 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 	for n := range keys - 1 {
 		write(n, core.Write{Value: []byte("small"), Frees: size})
 	}
-	for e.Stats().DiskBytes > before/2 { // until the test times out
-		runtime.Gosched()
-	}
+	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before/2 })
 	if admitted := background.bytes.Load(); admitted < keys*size/8 {
 		t.Errorf("only %d bytes of the work were admitted", admitted)
 	}
@@ -102,9 +100,7 @@ func TestSpaceOfRemovedPartitions(t *testing.T) {
 		removed = append(removed, core.Write{Key: w.Key, Delete: true, Frees: size})
 	}
 	commit(removed, core.Sync)
-	for e.Stats().DiskBytes > before-keys*size/10 { // until the test times out
-		runtime.Gosched()
-	}
+	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-keys*size/10 })
 	if admitted := background.bytes.Load(); admitted > keys*size/3 {
 		t.Errorf("%d bytes were compacted, to remove %d", admitted, keys*size/8)
 	}

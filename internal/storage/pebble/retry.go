@@ -10,21 +10,20 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
-// retryPause is the pause in each repetition of failed background work. Close may have to wait that long.
+// retryPause is the pause in each repetition of failed background work.
 const retryPause = 100 * time.Millisecond
 
 // retryPacer slows down background work that fails again and again. If a compaction or the first collection of statistics
 // cannot read a table, pebble repeats it at once, and would use a whole core until the failed engine is closed.
 type retryPacer struct {
-	// active is false while the store opens and closes. Close waits for the statistics of all tables, and must not
-	// pause for each table of a broken disk.
-	active atomic.Bool
-	due    atomic.Bool // background work has failed since the latest pause
+	opened  atomic.Bool     // false while the store opens, which must fail without a delay
+	due     atomic.Bool     // background work has failed since the latest pause
+	closing <-chan struct{} // see Engine.closing
 }
 
 // newRetryPacer adds a pacer to the options of a store.
-func newRetryPacer(library *pebble.Options) *retryPacer {
-	p := new(retryPacer)
+func newRetryPacer(library *pebble.Options, closing <-chan struct{}) *retryPacer {
+	p := &retryPacer{closing: closing}
 	library.FS = &pacedFS{watchedFS{library.FS, func(string, error) { p.pause() }}, p}
 	listener := *library.EventListener
 	library.EventListener.DataCorruption = func(i pebble.DataCorruptionInfo) {
@@ -41,8 +40,13 @@ func newRetryPacer(library *pebble.Options) *retryPacer {
 
 // pause is called when a table cannot be read. It waits once for each failure of background work.
 func (p *retryPacer) pause() {
-	if p.active.Load() && p.due.Swap(false) {
-		<-time.After(retryPause)
+	if !p.opened.Load() || !p.due.Swap(false) {
+		return
+	}
+	select {
+	case <-time.After(retryPause):
+	case <-p.closing:
+		// Close waits for the statistics of all tables, and must not pause for each table of a broken disk.
 	}
 }
 

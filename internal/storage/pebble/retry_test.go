@@ -15,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
-// Pebble repeats failed background work until the engine is closed. It must pause between its tries.
+// Pebble repeats failed background work until the engine is closed. It must pause between its tries, and Close must end the pause.
 func TestFailedWorkPauses(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage  []int // offsets in a table
@@ -33,7 +33,7 @@ func TestFailedWorkPauses(t *testing.T) {
 }
 
 func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
-	const wait, mostAccesses = 500 * time.Millisecond, 100
+	const wait, mostAccesses = 550 * time.Millisecond, 100 // the wait ends in the middle of a pause
 	disk, table := twoLayers(t)
 	flip(t, disk.FS(), table, damage...)
 	var accesses atomic.Int64
@@ -46,7 +46,7 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 			<-opened // after an earlier failure, Open would close the engine
 		}
 		if accesses.Add(1) > mostAccesses {
-			<-time.After(wait) // virtual time does not pass during a busy loop
+			time.Sleep(wait) // virtual time does not pass during a busy loop
 		}
 		if slices.Contains(failing, op.Kind) {
 			return faultfs.ErrInjected
@@ -58,14 +58,18 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 	close(opened)
 	// Each batch becomes a table that overlaps the others, so a compaction gets due. Commits fail once the engine has.
 	for range 4 {
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 		_ = commit(e, core.Sync, core.Write{Key: layeredKey(0)}, core.Write{Key: layeredKey(layeredKeys), Value: make([]byte, smallMemTable)})
 	}
-	<-time.After(wait)
+	time.Sleep(wait)
 	if n := accesses.Load(); n > mostAccesses {
 		t.Errorf("pebble has accessed the table more than %d times in %v", mostAccesses, wait)
 	}
+	began := time.Now()
 	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("the engine ends with %v, want ErrFailed", err)
+	}
+	if took := time.Since(began); took > 0 {
+		t.Errorf("Close has waited for %v", took)
 	}
 }

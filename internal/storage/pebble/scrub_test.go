@@ -32,7 +32,7 @@ func scrubbed(t *testing.T, b storage.Background, log *bytes.Buffer) (*pebble.En
 		_, _ = random.Read(value)
 		mustCommit(t, e, string([]byte{'k', byte(i)}), bytes.Clone(value), core.Sync)
 	}
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	return e, fs
 }
 
@@ -43,13 +43,13 @@ func TestScrubbing(t *testing.T) {
 		var log bytes.Buffer
 		background := new(admitted)
 		e, fs := scrubbed(t, background, &log)
-		<-time.After(scrubInterval)
+		time.Sleep(scrubInterval)
 		whole := e.Stats().Scrub
 		if whole.Passes != 1 || whole.Found != 0 || whole.Bytes < 100<<10 || background.bytes.Load() < int64(whole.Bytes)*9/10 {
 			t.Errorf("after one interval: %+v, and %d bytes were admitted", whole, background.bytes.Load())
 		}
 		tables := damage(t, fs, ".sst")
-		<-time.After(scrubInterval)
+		time.Sleep(scrubInterval)
 		if s := e.Stats().Scrub; s.Passes != 2 || s.Found != uint64(tables) || tables == 0 {
 			t.Errorf("after %d tables were damaged: %+v", tables, s)
 		}
@@ -68,7 +68,7 @@ func TestCloseEndsScrubbing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		e, _ := scrubbed(t, storage.AtRate(1), &log)
-		<-time.After(scrubInterval)
+		time.Sleep(scrubInterval)
 		if s := e.Stats().Scrub; s.Bytes != 0 {
 			t.Errorf("tables were read without admission: %+v", s)
 		}

@@ -5,6 +5,7 @@ package pebble
 import (
 	"errors"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 var (
@@ -62,16 +64,21 @@ func fill(b *testing.B, e *Engine, keys int) {
 			b.Fatal(err)
 		}
 		if first%(batch*batchesPerWait) == 0 {
-			awaitCompactions(e)
+			awaitCompactions(b, e)
 		}
 	}
-	awaitCompactions(e)
+	awaitCompactions(b, e)
 }
 
-func awaitCompactions(e *Engine) {
-	for m := e.db.Metrics(); m.Compact.NumInProgress+m.Flush.NumInProgress > 0; m = e.db.Metrics() {
-		<-time.After(100 * time.Millisecond)
-	}
+// awaitCompactions looks rarely, because its CPU time counts in the result.
+func awaitCompactions(b *testing.B, e *Engine) {
+	eventually.SucceedsWithin(b, time.Hour, 100*time.Millisecond, "compactions and flushes to end", func() error {
+		m := e.db.Metrics()
+		if running := m.Compact.NumInProgress + m.Flush.NumInProgress; running > 0 {
+			return fmt.Errorf("%d are running", running)
+		}
+		return nil
+	})
 }
 
 // getRandom reads random ones of some keys, and expects the same error for each.

@@ -50,6 +50,12 @@ func Reaches[State any](t testing.TB, what string, read func() State, right func
 	})
 }
 
+// True waits until a condition is true. Prefer Reaches if the state would explain a failure.
+func True(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	Reaches(t, what, condition, func(met bool) bool { return met })
+}
+
 // Within repeats a step with a pause until it returns nil. When the limit is over, it returns the last
 // error.
 func Within(ctx context.Context, limit, pause time.Duration, step func() error) error {

@@ -40,7 +40,8 @@ const (
 // dropped and counted if the queue is full or a write fails. When the stream accepts lines
 // again, a notice says how many were dropped.
 type output struct {
-	to io.Writer
+	to    io.Writer
+	ended chan struct{} // closed when the command has ended, and nobody waits for its lines
 
 	mu     sync.Mutex                // guards the fields below
 	notice func(lines uint64) []byte // returns a line that says how many lines were dropped
@@ -54,7 +55,7 @@ type output struct {
 
 // newOutput returns an output that writes to a stream.
 func newOutput(to io.Writer) *output {
-	return &output{to: to, notice: func(lines uint64) []byte {
+	return &output{to: to, ended: make(chan struct{}), notice: func(lines uint64) []byte {
 		return fmt.Appendf(nil, "dynamo: warning: %d lines of output were dropped because writing failed or was too slow\n", lines)
 	}}
 }
@@ -158,7 +159,7 @@ func (o *output) next() (chunk []byte, reported uint64) {
 	return chunk, 0
 }
 
-// write writes the chunk. It retries while the stream returns EAGAIN.
+// write writes the chunk. It retries while the stream returns EAGAIN, until the command has ended.
 func (o *output) write(chunk []byte) (written int, err error) {
 	for {
 		n, err := o.to.Write(chunk[written:])
@@ -166,7 +167,11 @@ func (o *output) write(chunk []byte) (written int, err error) {
 		if !errors.Is(err, syscall.EAGAIN) {
 			return written, err
 		}
-		<-time.After(outputRetry)
+		select {
+		case <-time.After(outputRetry):
+		case <-o.ended:
+			return written, err
+		}
 	}
 }
 
@@ -257,13 +262,14 @@ func QueueOutput(cmd *cobra.Command) {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, libraryOutput{errs}))
 }
 
-// FlushOutputs waits until the outputs of a command are written, at most flushTimeout.
+// FlushOutputs waits until the outputs of a command are written, at most flushTimeout. Call it once, when the command has ended.
 func FlushOutputs(cmd *cobra.Command) {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	for _, w := range []io.Writer{cmd.OutOrStdout(), cmd.ErrOrStderr()} {
 		if o, ok := w.(*output); ok {
 			o.flush(ctx)
+			close(o.ended)
 		}
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -161,6 +163,21 @@ func TestDroppedLogLines(t *testing.T) {
 		counts, ok := logger.With("peer", "n2").WithGroup("g").Handler().(interface{ Dropped() uint64 })
 		if !ok || counts.Dropped() != 1 {
 			t.Errorf("the handler %T does not count the dropped line", logger.Handler())
+		}
+	})
+}
+
+func TestRetriesEndWithTheCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const refusals = int(10 * flushTimeout / outputRetry)
+		o := newOutput(&faultyFile{errors: slices.Repeat([]error{syscall.EAGAIN}, refusals)})
+		cmd := new(cobra.Command)
+		cmd.SetOut(o)
+		cmd.Println("one")
+		FlushOutputs(cmd)
+		synctest.Wait()
+		if o.writing() || o.Dropped() != 1 {
+			t.Errorf("writing is %t, and %d lines are dropped; want false and 1", o.writing(), o.Dropped())
 		}
 	})
 }

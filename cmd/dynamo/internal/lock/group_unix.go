@@ -51,16 +51,18 @@ func (g group) signal(s os.Signal) bool {
 	return unix.Kill(-g.id, s.(syscall.Signal)) == nil && unix.Kill(-g.id, unix.SIGCONT) == nil
 }
 
-// stop asks all processes to exit, and kills those that are left after some time.
+// stop asks all processes to exit, and kills those that are left after some time. An interrupt does not shorten that time:
+// it is often the reason for the stop, and the lock must not be released while a process runs.
 func (g group) stop(within time.Duration) {
 	defer g.returnTerminal()
-	end := time.Now().Add(within)
+	overdue := time.After(within)
 	for alive := g.signal(unix.SIGTERM); alive; alive = unix.Kill(-g.id, 0) == nil {
-		if !time.Now().Before(end) {
+		select {
+		case <-time.After(pollEvery):
+		case <-overdue:
 			g.signal(unix.SIGKILL)
 			return
 		}
-		<-time.After(pollEvery)
 	}
 }
 

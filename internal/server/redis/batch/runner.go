@@ -15,6 +15,8 @@ type Options struct {
 	Limits
 	// Do executes a request, and returns after the timeout at the latest. It sets q.Arrived.
 	Do func(q *core.Request, timeout time.Duration) core.Result
+	// Stopped is closed when the node has stopped, and Do refuses all requests. It ends the pauses between tries.
+	Stopped <-chan struct{}
 }
 
 // Runner gives each key that has jobs a Queue and a goroutine. It is safe for concurrent use.
@@ -105,7 +107,7 @@ func (r *Runner) run(n name) {
 		}
 		result := r.options.Do(request, timeout)
 		if pause := q.Finish(r.now(), result); pause > 0 {
-			<-time.After(pause)
+			r.pause(pause)
 		}
 	}
 }
@@ -120,8 +122,17 @@ func (r *Runner) runAcross(n name, keys [][]byte) {
 		}
 		results := r.doAll(requests, timeout)
 		if pause := q.Finish(r.now(), results); pause > 0 {
-			<-time.After(pause)
+			r.pause(pause)
 		}
+	}
+}
+
+// pause waits before the next try, unless the node stops.
+func (r *Runner) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-r.options.Stopped:
+		// The next try fails at once, which ends its jobs.
 	}
 }
 

@@ -37,9 +37,9 @@ type register struct {
 func (r *register) do(q *core.Request, left time.Duration) core.Result {
 	result := r.execute(q)
 	if result.Code == core.CodeTimeout {
-		<-time.After(left)
+		time.Sleep(left)
 	} else {
-		<-time.After(trip)
+		time.Sleep(trip)
 	}
 	return result
 }
@@ -170,7 +170,7 @@ func TestRequests(t *testing.T) {
 					r.replace(arg)
 				case "wait":
 					d, _ := time.ParseDuration(arg)
-					<-time.After(d)
+					time.Sleep(d)
 				default:
 					r.add(step)
 				}
@@ -181,4 +181,21 @@ func TestRequests(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStopEndsThePauseBeforeARetry(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		stopped := make(chan struct{})
+		r := &register{failures: []core.Result{core.NotExecuted(core.CodeOverloaded), core.NotExecuted(core.CodeStopped)}}
+		r.runner = New(Options{Do: r.do, Stopped: stopped, Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+		began := time.Now()
+		r.add("patient get k")
+		time.Sleep(trip)
+		synctest.Wait() // the pause has begun
+		close(stopped)
+		r.runner.Wait()
+		if took := time.Since(began); took != 2*trip {
+			t.Errorf("the job took %v, want only the %v of two requests: %q", took, 2*trip, r.events)
+		}
+	})
 }

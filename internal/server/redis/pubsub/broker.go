@@ -218,7 +218,10 @@ func (b *Broker) send(ctx context.Context) {
 		b.mu.Unlock()
 		b.peers.Broadcast(next)
 		announce = time.After(announceEvery)
-		<-time.After(pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -78,7 +78,7 @@ func TestGaps(t *testing.T) {
 		n.deliver(1, 500, time.Second, "ab") // the earlier messages are older than the subscriber
 		n.deliver(1, 502, 0, "c")
 		n.deliver(2, 0, 0, "d") // the peer has restarted
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		second := listen(t, b)
 		n.deliver(2, 2, time.Second, "f")
 		n.deliver(2, 1, 0, "e") // overtaken
@@ -95,7 +95,7 @@ func TestGaps(t *testing.T) {
 
 func TestOnlyPublishersAnnounce(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *Broker, n *network) {
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		b.Publish(core.Publication{}, core.Publication{})
 		if m := <-n.sent; m.Before != 0 || len(m.Messages) != 2 || n.Mono() != time.Minute {
 			t.Errorf("the first envelope is %+v at %v", m, n.Mono())
@@ -104,6 +104,17 @@ func TestOnlyPublishersAnnounce(t *testing.T) {
 			if m := <-n.sent; m.Before != 2 || len(m.Messages) != 0 || m.Quiet != (i+1)*announceEvery {
 				t.Errorf("an announcement is %+v", m)
 			}
+		}
+	})
+}
+
+func TestCloseEndsThePauseAfterAMessage(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *Broker, n *network) {
+		b.Publish(core.Publication{Data: make([]byte, 100<<10)})
+		synctest.Wait()
+		b.Close()
+		if took := n.Mono(); took > 0 {
+			t.Errorf("Close has waited for %v", took)
 		}
 	})
 }
