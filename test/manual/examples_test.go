@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/dynamotest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -370,4 +372,29 @@ func applicationFixture(m *machine) error {
 	}
 	result, err := c.Get(t.Context(), "cart")
 	return errors.Join(err, hasOnly(result, m.cart()))
+}
+
+// applicationExpiry lets a key expire in virtual time.
+func applicationExpiry(m *machine) error {
+	t := m.t
+	var synctest virtualTime
+	// begin
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		node := dynamotest.StartNode(t)
+		if _, err := node.Put(ctx, "session", []byte("ada"), nil, dynamo.WithTTL(10*time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(9 * time.Minute)
+		if _, err := node.Get(ctx, "session"); err != nil {
+			t.Errorf("before the TTL is over: %v", err)
+		}
+		time.Sleep(2 * time.Minute)
+		if _, err := node.Get(ctx, "session"); !errors.Is(err, dynamo.ErrKeyNotFound) {
+			t.Errorf("after the TTL: got %v, want ErrKeyNotFound", err)
+		}
+	})
+	// end
+	return nil
 }

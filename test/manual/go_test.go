@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // examples returns the functions of examples_test.go by their names.
@@ -23,7 +24,7 @@ func examples() map[string]func(*machine) error {
 		"clientKeys": clientKeys, "clientLock": clientLock, "clientChange": clientChange, "clientOutcome": clientOutcome,
 		"embeddedAlone": embeddedAlone, "embeddedCluster": embeddedCluster, "embeddedTLS": embeddedTLS,
 		"embeddedLeave": embeddedLeave, "embeddedMetrics": embeddedMetrics, "embeddedRows": embeddedRows,
-		"countExactly": countExactly, "applicationFixture": applicationFixture,
+		"countExactly": countExactly, "applicationFixture": applicationFixture, "applicationExpiry": applicationExpiry,
 	}
 }
 
@@ -201,3 +202,8 @@ func (p *printer) Println(text string) { p.Printf("%s", text) }
 func (p *printer) Printf(format string, args ...any) {
 	p.WriteString(fmt.Sprintf(format, args...) + "\n")
 }
+
+// virtualTime stands for the package synctest, whose Test can crash the race detector.
+type virtualTime struct{}
+
+func (virtualTime) Test(t *testing.T, f func(*testing.T)) { bubble.Test(t, f) }

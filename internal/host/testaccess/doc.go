@@ -1,3 +1,3 @@
-// Package testaccess lets the tests in test/library reach the service of a dynamo.Node, to give it a network and
-// a disk in memory, or to read its replicas. It adds nothing to the API of the node.
+// Package testaccess lets dynamotest and the tests in test/library reach the service of a dynamo.Node, to give it a
+// network and a disk in memory, or to read its replicas. It adds nothing to the API of the node.
 package testaccess

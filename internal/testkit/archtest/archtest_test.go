@@ -37,7 +37,7 @@ func groups() [][]string {
 		{"internal/host"},
 		{"."},
 		{"cmd"},
-		{"internal/testkit", "cmd/dynamo/internal/clitest"}, // so nothing that ships imports them
+		{"internal/testkit", "cmd/dynamo/internal/clitest", "dynamotest"}, // so nothing that ships imports them
 		{"test", "examples"},
 	}
 }
@@ -50,7 +50,7 @@ func importers() map[string][]string {
 	return map[string][]string{
 		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
 		"internal/server/httpapi":  {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
-		"internal/host/testaccess": {"."},                                                                                                // and tests
+		"internal/host/testaccess": {".", "dynamotest"},                                                                                  // and tests
 		"internal/model/box":       {"store", "internal/calls"},
 		"internal/request":         {"store", "internal/calls"},
 		"api/dynamo/v1":            {"internal/net/transport", "internal/server", "client", "internal/testkit", "test", "examples"},
@@ -113,14 +113,24 @@ func TestRandomPropertiesAreSeeded(t *testing.T) {
 // sources parses all Go files of the module.
 func sources(t *testing.T, mode parser.Mode) map[string]*ast.File {
 	t.Helper()
-	root, parsed, files := os.DirFS("../../.."), make(map[string]*ast.File), token.NewFileSet()
+	return parseFolders(t, token.NewFileSet(), mode, func(root fs.FS, folder string) bool {
+		_, err := fs.Stat(root, path.Join(folder, "go.mod"))
+		return err != nil
+	})
+}
+
+// parseFolders parses the Go files of the repository, whatever their build tags. It enters only the wanted folders.
+func parseFolders(t *testing.T, files *token.FileSet, mode parser.Mode, wanted func(root fs.FS, folder string) bool) map[string]*ast.File {
+	t.Helper()
+	root := os.DirFS("../../..")
+	parsed := make(map[string]*ast.File)
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		if d.IsDir() {
-			_, err := fs.Stat(root, path.Join(name, "go.mod"))
-			if name != "." && (err == nil || d.Name()[0] == '.' || d.Name() == "testdata") {
+			hasNoSources := d.Name()[0] == '.' || d.Name() == "testdata" || d.Name() == "node_modules"
+			if name != "." && (hasNoSources || !wanted(root, name)) {
 				return fs.SkipDir
 			}
 			return nil
