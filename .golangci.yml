@@ -35,9 +35,8 @@ linters:
     forbidigo:
       analyze-types: true
       forbid:
-        - pattern: ^time\.Sleep$
-          msg: nothing sleeps; wait for an event
-        - pattern: ^time\.(Now|Since|Until|After|AfterFunc|Tick|NewTimer|NewTicker)$
+        # Where time is no argument, TestWaits in internal/testkit/archtest decides who may sleep.
+        - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
           msg: time is an argument here
         - pattern: ^synctest\.Test$
           msg: it can crash the race detector; use bubble.Test

@@ -431,7 +431,7 @@ func TestClose(t *testing.T) {
 // slower than another one. Then it gets only probes.
 func TestSlowOwnersAreSkipped(t *testing.T) {
 	slow := func(r *dynamov1.Request) *dynamov1.Reply {
-		<-time.After(30 * time.Millisecond) // makes the node slow
+		time.Sleep(30 * time.Millisecond) // real time: the latency of the slow node
 		return succeeds(r)
 	}
 	fakes, c := startFakes(t, patient(), slow, succeeds)

@@ -187,7 +187,7 @@ func (p *places) puts(datacentre string) (all int) {
 // inUse returns the datacentres that get puts during a second. There must be a load.
 func (p *places) inUse() string {
 	eu, us := p.puts("eu"), p.puts("us")
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	switch eu, us = p.puts("eu")-eu, p.puts("us")-us; {
 	case us == 0 && eu > 0:
 		return "eu"
@@ -237,7 +237,7 @@ func TestPreferredDatacentre(t *testing.T) {
 				if got := p.servedBy(t, c); test.want != "" && got != test.want {
 					t.Errorf("a client that prefers %q and knows %s asks %s; want %s", test.prefers, test.seed, got, test.want)
 				}
-				<-time.After(20 * time.Second)
+				time.Sleep(20 * time.Second)
 			}
 		})
 	}
@@ -274,7 +274,7 @@ func TestDivision(t *testing.T) {
 				t.Errorf("before the division %s is asked; want the first owner, eu1", got)
 			}
 			p.change(func() { p.divided = true })
-			<-time.After(20 * time.Second)
+			time.Sleep(20 * time.Second)
 			if got := p.servedBy(t, c); got != "us1" {
 				t.Errorf("a client that prefers %q and knows %s asks %s; want us1", test.prefers, test.seed, got)
 			}
@@ -321,7 +321,7 @@ func testDatacentreFails(t *testing.T, fail func(*places, string)) {
 			}
 		})
 	}
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	if n := p.puts("us"); n > 0 {
 		t.Errorf("us got %d puts while eu was well", n)
 	}
@@ -330,7 +330,7 @@ func testDatacentreFails(t *testing.T, fail func(*places, string)) {
 		_, err := c.Put(t.Context(), "held", nil, nil)
 		held <- err
 	}()
-	<-time.After(100 * time.Millisecond)
+	time.Sleep(100 * time.Millisecond)
 	failed := time.Now()
 	fail(p, "eu")
 	if err := <-held; err != nil || time.Since(failed) > time.Second {
@@ -339,20 +339,20 @@ func testDatacentreFails(t *testing.T, fail func(*places, string)) {
 	if ids := p.heldIDs(); len(ids) < 2 || slices.ContainsFunc(ids, func(id []byte) bool { return !bytes.Equal(id, ids[0]) }) {
 		t.Errorf("the put under way has the write IDs %x; want one ID in both datacentres", ids)
 	}
-	<-time.After(5 * time.Second)
+	time.Sleep(5 * time.Second)
 	if got := p.inUse(); got != "us" {
 		t.Errorf("%s is asked while eu is gone", got)
 	}
 	for _, up := range []time.Duration{3 * time.Second, 30 * time.Second} { // short at first, which must not count
 		p.heal()
-		<-time.After(up)
+		time.Sleep(up)
 		want := map[bool]string{true: "eu", false: "us"}[up > 10*time.Second]
 		if got := p.inUse(); got != want {
 			t.Errorf("%s is asked when eu has been back for %v; want %s", got, up, want)
 		}
 		if want == "us" {
 			fail(p, "eu")
-			<-time.After(10 * time.Second)
+			time.Sleep(10 * time.Second)
 		}
 	}
 	close(stop)
@@ -373,7 +373,7 @@ func TestSilentDatacentre(t *testing.T) {
 				t.Errorf("%s is asked", got)
 			}
 			p.cut("eu")
-			<-time.After(idle)
+			time.Sleep(idle)
 			began := time.Now()
 			got := p.servedBy(t, c)
 			if took := time.Since(began); !strings.HasPrefix(got, "us") || took > time.Second {
@@ -394,7 +394,7 @@ func TestSlowNodeIsNoSilence(t *testing.T) {
 			if got := p.servedBy(t, c); !strings.HasPrefix(got, "eu") {
 				t.Errorf("%s is asked", got)
 			}
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 		}
 	})
 }

@@ -78,7 +78,7 @@ func testGivenAddresses(t *testing.T, unreachable func(context.Context) error) {
 		t.Errorf("the overwrites of a key went to two nodes, %d and %d of them", one, other)
 	}
 	joined.Store(true)
-	<-time.After(10 * time.Second)
+	time.Sleep(10 * time.Second)
 	put()
 	if len(nodes["n1.inner:7171"].puts()) != 1 {
 		t.Error("the first owner can be reached, and was not asked")
@@ -153,7 +153,7 @@ func TestOtherClustersGetNoRequests(t *testing.T) {
 			if _, err := c.Put(t.Context(), key, nil, nil, client.Overwrite()); err != nil {
 				t.Error(err)
 			}
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 		}
 		if asked := len(stranger.requests()); asked > 0 || len(ourNode.puts()) != 10 {
 			t.Errorf("the other cluster got %d requests, and ours %d of 10", asked, len(ourNode.puts()))

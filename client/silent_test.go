@@ -142,7 +142,7 @@ func TestCutOffNodes(t *testing.T) {
 			if _, err := c.Get(t.Context(), key); err != nil {
 				t.Errorf("a get while %s is cut off: %v", host, err)
 			}
-			<-time.After(time.Minute)
+			time.Sleep(time.Minute)
 			if after := nodes["n1"].watches.Load() + nodes["n2"].watches.Load(); watched && after == before {
 				t.Errorf("%s was cut off for a minute, and the client still watches its topology", host)
 			}
@@ -150,7 +150,7 @@ func TestCutOffNodes(t *testing.T) {
 				t.Errorf("%s was cut off for a minute, and %d requests still wait for it", host, pending)
 			}
 			network.Heal()
-			<-time.After(time.Minute)
+			time.Sleep(time.Minute)
 		}
 		asked := len(nodes["n1"].requests())
 		if _, err := c.Get(t.Context(), key); err != nil || len(nodes["n1"].requests()) == asked {
@@ -167,7 +167,7 @@ func TestLargeValuesHaveMoreTime(t *testing.T) {
 			network := memconn.New()
 			topology := &dynamov1.TopologyReply{Layout: 1, Partitions: 1, Replicas: 2, Width: 2, Owners: []uint32{0, 1}}
 			slow := func(r *dynamov1.Request) *dynamov1.Reply {
-				<-time.After(time.Second)
+				time.Sleep(time.Second)
 				return succeeds(r)
 			}
 			var nodes []*watchedNode
@@ -192,7 +192,7 @@ func TestLargeValuesHaveMoreTime(t *testing.T) {
 			if got := len(nodes[1].puts()); got != asked {
 				t.Errorf("%d bytes: the second node was asked %d times, want %d", size, got, asked)
 			}
-			<-time.After(time.Second) // until the slow node has answered
+			time.Sleep(time.Second) // until the slow node has answered
 		})
 	}
 }

@@ -157,7 +157,7 @@ func TestUpdateEnds(t *testing.T) {
 	}
 	const timeout = 50 * time.Millisecond
 	_, err = c.Update(t.Context(), key, func([]client.Version) ([]byte, error) {
-		<-time.After(2 * timeout) // longer than the timeout of the update
+		time.Sleep(2 * timeout) // real time: longer than the timeout of the update
 		return nil, nil
 	}, client.WithTimeout(timeout))
 	if e, ok := errors.AsType[*client.Error](err); !ok || !errors.Is(err, client.ErrTimeout) || e.Outcome != client.NotWritten {

@@ -167,7 +167,7 @@ func TestLockWithUnknownOutcomes(t *testing.T) {
 				}
 				r.fail(fault{}, faults...)
 				for range 100 {
-					<-time.After(ttl / 50)
+					time.Sleep(ttl / 50)
 					if synctest.Wait(); l.Context().Err() != nil || l.Remaining() > r.left() {
 						t.Fatalf("the lock claims %v of %v: %v", l.Remaining(), r.left(), context.Cause(l.Context()))
 					}
@@ -206,7 +206,8 @@ func TestLockLeavesOtherHoldersAlone(t *testing.T) {
 				l := mustLock(t, key)
 				_, err := key.Put(t.Context(), []byte("other"), store.WithTTL(time.Hour))
 				wantKind(t, err, nil)
-				if <-time.After(wait); wait > 0 && (l.Context().Err() == nil || l.Remaining() != 0) {
+				time.Sleep(wait)
+				if wait > 0 && (l.Context().Err() == nil || l.Remaining() != 0) {
 					t.Errorf("the lock still claims %v", l.Remaining())
 				}
 				err = l.Unlock()

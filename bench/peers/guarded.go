@@ -98,7 +98,7 @@ func (g *guarded) hold(ctx context.Context, key string, renewed func()) error {
 			renewed()
 		}
 		before = left
-		<-time.After(watchEvery)
+		time.Sleep(watchEvery) // real time: the resolution of the measurement
 	}
 	return context.Cause(lock.Context()) //nolint:contextcheck // the lock has its own context
 }

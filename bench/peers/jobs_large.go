@@ -382,7 +382,7 @@ func (s *redisStore) promptReplicas(ctx context.Context) {
 	prompt := redisCommands{s.client, []any{"WAIT", 1, 50}}
 	for ctx.Err() == nil {
 		_, _ = prompt.Command(ctx, "PUBLISH", "prompt", "") // a failure only delays the callers
-		<-time.After(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)                   // real time: the rate of the prompts
 	}
 }
 

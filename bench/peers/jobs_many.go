@@ -113,7 +113,7 @@ func (m *manySessions) refillAfterBurst() error {
 }
 
 func (m *manySessions) refillIdle() (err error) {
-	<-time.After(time.Until(m.burstEnd.Add(burstMemory)))
+	time.Sleep(time.Until(m.burstEnd.Add(burstMemory))) // real time: how long the nodes remember the burst
 	if m.idleRefill, err = m.timeRefill(); err == nil {
 		m.addRefill("refill of an idle cluster", m.idleRefill, "")
 	}
@@ -130,7 +130,7 @@ func (m *manySessions) refillBesideLoad() error {
 	var errBeside error
 	var running sync.WaitGroup
 	running.Go(func() { beside, errBeside = m.runUntilDone(ctx, db) })
-	<-time.After(m.warm)
+	time.Sleep(m.warm) // real time: the warm-up of the load
 	took, err := m.timeRefill()
 	stop()
 	running.Wait()

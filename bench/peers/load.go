@@ -184,7 +184,7 @@ func settle(s store) error {
 			return nil
 		}
 		last = used
-		<-time.After(interval)
+		time.Sleep(interval) // real time: the interval in which CPU time is measured
 	}
 	return nil
 }

@@ -60,10 +60,10 @@ func (l load) killUnderLoad(callers []caller, kill func()) (p pauses) {
 	for i, c := range callers {
 		running.Go(func() { successes[i], failures[i] = writeUntilDone(ctx, c, v, start) })
 	}
-	<-time.After(beforeKill)
+	time.Sleep(beforeKill) // real time: the length of the load before the kill
 	killed := time.Since(start)
 	kill()
-	<-time.After(afterKill)
+	time.Sleep(afterKill) // real time: the length of the load after it
 	end := time.Since(start)
 	stop()
 	running.Wait()
@@ -89,7 +89,7 @@ func writeUntilDone(ctx context.Context, c caller, v []byte, start time.Time) (s
 			return successes, failures
 		case err != nil:
 			failures++
-			<-time.After(errorDelay)
+			time.Sleep(errorDelay) // real time: a client backs off after an error
 		default:
 			successes = append(successes, time.Since(start))
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // stopTimeout is the time after which a server is killed, if SIGTERM has not stopped it.
@@ -148,14 +149,9 @@ func freeAddrs(n int) (addrs []string, err error) {
 
 // retry calls try until it succeeds or limit has passed.
 func retry(limit time.Duration, try func(context.Context) error) error {
-	end := time.Now().Add(limit)
-	for {
+	return eventually.Within(context.Background(), limit, 100*time.Millisecond, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		err := try(ctx)
-		cancel()
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-		<-time.After(100 * time.Millisecond)
-	}
+		defer cancel()
+		return try(ctx)
+	})
 }

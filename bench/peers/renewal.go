@@ -80,17 +80,17 @@ func failUnderLocks(s conditionalStore, i int, f fault) (r renewals, err error) 
 	var running sync.WaitGroup
 	for n := range manyCallers {
 		running.Go(func() {
-			<-time.After(time.Duration(n) * renewEvery / manyCallers)
+			time.Sleep(time.Duration(n) * renewEvery / manyCallers) // real time: spreads the renewals
 			failures[n] = s.hold(ctx, fmt.Sprint("lock/", f.name, "/", n), func() { successes[n] = append(successes[n], time.Since(start)) })
 		})
 	}
-	<-time.After(3 * renewEvery)
+	time.Sleep(3 * renewEvery) // real time: the length of the load before the fault
 	began := time.Since(start)
 	end, err := f.begin(s, i)
 	if err != nil {
 		return r, err
 	}
-	<-time.After(faultTime)
+	time.Sleep(faultTime) // real time: the length of the fault
 	ended := time.Since(start)
 	stop()
 	running.Wait()

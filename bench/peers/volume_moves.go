@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 const (
@@ -123,13 +124,22 @@ func (m *moves) startThird() error {
 func (m *moves) await(n *procs.Node, what string, met func(*nodestatus.Status) bool) error {
 	ctx, cancel := m.stepContext()
 	defer cancel()
-	for ctx.Err() == nil && n.Process().Err() == nil {
-		if s, err := n.Status(ctx); err == nil && met(&s) {
-			return nil
+	deadline, _ := ctx.Deadline()
+	err := eventually.Within(ctx, time.Until(deadline), statusPause, func() error {
+		if err := n.Process().Err(); err != nil {
+			cancel() // a process that has ended will never meet the condition
+			return err
 		}
-		<-time.After(statusPause)
+		s, err := n.Status(ctx)
+		if err == nil && !met(&s) {
+			return errors.New("its status does not show that")
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("wait until %s %s: %w", n.ID, what, err)
 	}
-	return fmt.Errorf("wait until %s %s: %w", n.ID, what, errors.Join(ctx.Err(), n.Process().Err()))
+	return nil
 }
 
 // copyDirectory measures a stop, a synced copy of the node's directory, and a start.

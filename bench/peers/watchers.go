@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 const (
@@ -55,20 +56,22 @@ func (w *watcher) run(ctx context.Context, addrs []string) {
 			}
 			return true
 		})
-		<-time.After(rand.N(time.Second))
+		time.Sleep(rand.N(time.Second)) // real time: a client backs off before it connects again
 	}
 }
 
 // await waits until the watcher has been current and has a row, unless that is empty. It returns when the row has arrived.
 func (w *watcher) await(row string) (at time.Time, err error) {
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); <-time.After(time.Millisecond) {
+	err = eventually.Within(context.Background(), eventually.Patience, time.Millisecond, func() error {
 		w.mu.Lock()
-		at, current := w.rows[row], w.current
-		if w.mu.Unlock(); current && (row == "" || !at.IsZero()) {
-			return at, nil
+		defer w.mu.Unlock()
+		at = w.rows[row]
+		if w.current && (row == "" || !at.IsZero()) {
+			return nil
 		}
-	}
-	return at, fmt.Errorf("the watcher of %s is not current, or lacks the row %q", w.collection, row)
+		return fmt.Errorf("the watcher of %s is not current, or lacks the row %q", w.collection, row)
+	})
+	return at, err
 }
 
 // watching is a cluster with watchers.
@@ -108,9 +111,9 @@ func (s *watching) grow(n int) error {
 		return err
 	}
 	const idle = 15 * time.Second // three rounds of their requests
-	<-time.After(idle)
+	time.Sleep(idle)              // real time: the warm-up
 	before, err := cpuSeconds(s.pids()...)
-	<-time.After(idle)
+	time.Sleep(idle) // real time: the interval in which CPU time is measured
 	after, errAfter := cpuSeconds(s.pids()...)
 	s.results.add(fmt.Sprint(n, " idle watchers"), 0, "%.0f MiB more at the node, %.2f cores of all nodes", memoryMiB(pid)-memory, (after-before)/idle.Seconds())
 	var puts, delays []time.Duration
@@ -148,7 +151,7 @@ func (s *watching) resets() (n int64) {
 
 // killNode kills the node of the watchers, and then writes a row for each.
 func (s *watching) killNode() error {
-	<-time.After(15 * time.Second) // so that the cursors have all owners again
+	time.Sleep(15 * time.Second) // real time: three rounds of requests, after which the cursors have all owners again
 	resets, began := s.resets(), time.Now()
 	s.kill(0)
 	s.servers = s.servers[1:]
@@ -180,7 +183,7 @@ func (s *watching) cutDatacentres() error {
 	}
 	heal, nodes := s.cutOff(2), nodehttp.New(nodehttp.Options{})
 	var rows []string
-	for began := time.Now(); time.Since(began) < cutTime; <-time.After(time.Second / 2) {
+	for began := time.Now(); time.Since(began) < cutTime; {
 		side, row := len(rows)%2, strconv.Itoa(len(rows))
 		a, err := nodes.Do(s.ctx, &nodehttp.Request{Method: http.MethodPut, Addr: s.cluster[2*side].Addr, Path: "/v1/rows/inbox", Query: "row=" + row}, bufio.MaxScanTokenSize)
 		if err != nil || a.Status != http.StatusNoContent {
@@ -190,6 +193,7 @@ func (s *watching) cutDatacentres() error {
 			return err
 		}
 		rows = append(rows, row)
+		time.Sleep(time.Second / 2) // real time: the rate of the writes
 	}
 	heal()
 	healed := time.Now()

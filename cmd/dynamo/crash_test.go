@@ -74,7 +74,7 @@ func crash(how string) {
 		default:
 			return
 		}
-		<-time.After(patience)
+		time.Sleep(patience) // real time: the limit for the crash, which ends this process
 	})
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_CORE, &limit) == nil {

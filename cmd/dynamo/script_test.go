@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -284,20 +285,13 @@ func cmdEventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	re, err := regexp.Compile(args[0])
 	ts.Check(err)
-	timeout := time.After(patience)
-	pause := time.NewTicker(50 * time.Millisecond)
-	defer pause.Stop()
-	for {
+	ts.Check(eventually.Within(context.Background(), patience, 50*time.Millisecond, func() error {
 		err := ts.Exec("dynamo", args[1:]...)
 		if re.MatchString(ts.ReadFile("stdout")) || re.MatchString(ts.ReadFile("stderr")) {
-			return
+			return nil
 		}
-		select {
-		case <-pause.C:
-		case <-timeout:
-			ts.Fatalf("dynamo %s has not printed %q (%v)", strings.Join(args[1:], " "), args[0], err)
-		}
-	}
+		return errors.Join(fmt.Errorf("dynamo %s has not printed %q", strings.Join(args[1:], " "), args[0]), err)
+	}))
 }
 
 // cmdField returns a command that sets a variable to a field of the JSON in the last standard output.

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/examples/internal/demo"
 	"github.com/dynamo-kv/dynamo/examples/internal/demotest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 func Example() {
@@ -82,15 +83,14 @@ func wantNone(t *testing.T, s sessionStore, id string) {
 func testExpires(t *testing.T, node *dynamo.Node, open opener) {
 	s := open(t, node, 50*time.Millisecond)
 	id := create(t, s)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for range time.Tick(10 * time.Millisecond) {
-		_, err := node.Expiry("session:" + id).Time(ctx) // unlike Load, it does not extend the session
+	eventually.True(t, "the session to expire", func() bool {
+		_, err := node.Expiry("session:" + id).Time(t.Context()) // unlike Load, it does not extend the session
 		if errors.Is(err, dynamo.ErrKeyNotFound) {
-			break
+			return true
 		}
 		check(t, err)
-	}
+		return false
+	})
 	wantNone(t, s, id)
 }
 

@@ -77,7 +77,7 @@ func (l *line) carry(size int) error {
 	l.inFlight++
 	l.maxInFlightSeen = max(l.maxInFlightSeen, l.inFlight)
 	l.mu.Unlock()
-	<-time.After(min(took, l.timeout))
+	time.Sleep(min(took, l.timeout))
 	l.mu.Lock()
 	l.inFlight--
 	l.mu.Unlock()
@@ -195,7 +195,7 @@ func (g *gate) Send(context.Context, *Request) (Result, error) {
 		g.refused.Add(1)
 		return Result{}, &store.Error{Op: "get", Kind: store.ErrOverloaded}
 	}
-	<-time.After(gateTime)
+	time.Sleep(gateTime)
 	return Result{Values: make([]store.Version, 1)}, nil
 }
 

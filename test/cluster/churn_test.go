@@ -100,7 +100,7 @@ func checkFlat(t *testing.T, name string, allowed float64, samples []churnSample
 // a key, without what the cluster uses when it is idle. Unlike TestChurn, it can also measure a release that does not keep up.
 func TestKeyLife(t *testing.T) {
 	c := startChurn(t)
-	<-time.After(*churnIdle / 4) // for the work that follows a start
+	time.Sleep(*churnIdle / 4) // real time: the warm-up, with the work that follows a start
 	t.Logf("%s: the idle cluster", *churnEngine)
 	idle := c.watch(*churnIdle, nil) // with samples, because they cost CPU time too
 	before := idle[len(idle)-1]

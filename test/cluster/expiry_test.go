@@ -46,7 +46,7 @@ func TestManyValuesExpire(t *testing.T) {
 			_, err := c.Put(t.Context(), fmt.Sprint("ends-", i), values[start:start+1024], nil, remote.WithExpires(expires))
 			switch {
 			case errors.Is(err, remote.ErrOverloaded): // the nodes have the same machine, and get more than they can write
-				<-time.After(100 * time.Millisecond)
+				time.Sleep(100 * time.Millisecond) // real time: a client backs off
 			case errors.Is(err, remote.ErrInvalidRequest) && time.Now().After(expires): // the machine is slow
 				expires = time.Now().Add(time.Second)
 			default:
@@ -60,10 +60,7 @@ func TestManyValuesExpire(t *testing.T) {
 	defer load.end()
 	load.awaitRequests(*expiryRate)
 	load.p99()
-	eventually.SucceedsWithin(t, time.Hour, 10*time.Millisecond, "the first value to end", func() error {
-		left := time.Until(first)
-		return unless(left <= 0, "it ends in %v", left)
-	})
+	time.Sleep(time.Until(first)) // real time: the TTL of the first value
 	quiet := load.p99()
 	copies := 3 * float64(*expiryKeys)
 	eventually.SucceedsWithin(t, time.Hour, time.Second/2, "all nodes to drop all values", func() error { return atLeast(sum("dynamo_ended_values_dropped_total"), copies) })

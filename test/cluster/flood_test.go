@@ -20,6 +20,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // floodTimeout is the timeout of requests in a flood.
@@ -241,9 +242,10 @@ func (f *flooder) count(field protowire.Number, result []byte, took time.Duratio
 // finish waits until all pending requests are answered or past their deadlines. It returns the
 // results since the last call.
 func (f *flooder) finish() floodResult {
-	for limit := time.Now().Add(2 * floodTimeout); f.pending.Load() > 0 && time.Now().Before(limit); {
-		<-time.After(floodTick)
-	}
+	// Requests that stay pending are no error here: the result counts them as unanswered.
+	_ = eventually.Within(context.Background(), 2*floodTimeout, floodTick, func() error {
+		return unless(f.pending.Load() <= 0, "requests are pending")
+	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := f.out

@@ -72,7 +72,7 @@ func (l *lockers) run(ctx context.Context, caller int) {
 		l.mu.Lock()
 		l.tries[lock] = append(l.tries[lock], a)
 		l.mu.Unlock()
-		<-time.After(rand.N(lockPause))
+		time.Sleep(rand.N(lockPause)) // real time: the rate of the load
 	}
 }
 
@@ -93,7 +93,7 @@ func (l *lockers) try(ctx context.Context, lock *remote.Guarded, name string) *l
 	}
 	a.holder = name
 	if rand.N(50) != 0 {
-		<-time.After(rand.N(lockPause))
+		time.Sleep(rand.N(lockPause)) // real time: how long the lock is held
 		a.release = l.call(func() error {
 			_, err := lock.Delete(ctx, remote.IfVersion(a.token))
 			return err

@@ -104,7 +104,7 @@ func (l *longLink) read(t *testing.T) {
 func (l *longLink) write(t *testing.T) {
 	for p := range l.queue {
 		if wait := time.Until(p.due); wait > 0 {
-			<-time.After(wait)
+			time.Sleep(wait) // real time: the latency of the link
 		}
 		if l.broken.Load() {
 			continue

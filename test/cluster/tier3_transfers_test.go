@@ -191,7 +191,7 @@ func (l *scriptLoad) backOff() {
 	l.mu.Lock()
 	l.failures++
 	l.mu.Unlock()
-	<-time.After(50 * time.Millisecond)
+	time.Sleep(50 * time.Millisecond) // real time: a client backs off
 }
 
 func (l *scriptLoad) counts() (successes []int, tries int) {

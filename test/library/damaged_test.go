@@ -4,6 +4,8 @@ package library
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // own returns the values in a node's own replica of a key.
@@ -86,17 +89,10 @@ func TestDamagedRecordIsRestored(t *testing.T) {
 	if values := own(t, again, "beside"); len(values) != 1 {
 		t.Errorf("an undamaged record reads %q", values)
 	}
-	deadline := time.After(patience)
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	for {
-		if values := own(t, again, "k"); len(values) == 1 && values[0] == value {
-			return
+	eventually.Succeeds(t, "the record to be restored", func() error {
+		if values := own(t, again, "k"); len(values) != 1 || values[0] != value {
+			return errors.Join(fmt.Errorf("it reads %q", values), again.Err())
 		}
-		select {
-		case <-look.C:
-		case <-deadline:
-			t.Fatalf("the record is not restored; the node: %v", again.Err())
-		}
-	}
+		return nil
+	})
 }

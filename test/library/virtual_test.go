@@ -143,7 +143,7 @@ func (l *lab) start(i int) {
 // end stops a node after it has made its disk fast.
 func end(n *dynamo.Node, slow *atomic.Bool) error {
 	slow.Store(false)
-	<-time.After(syncTime) // until the last sync has ended
+	time.Sleep(syncTime) // until the last sync has ended
 	return n.Stop()
 }
 
@@ -190,7 +190,7 @@ func (h *host) slowed(fs vfs.FS, slow *atomic.Bool) vfs.FS {
 		case h.syncs <- struct{}{}:
 		default:
 		}
-		<-time.After(syncTime)
+		time.Sleep(syncTime)
 		return nil
 	})
 }
@@ -253,7 +253,7 @@ func (l *lab) powerOn(i int) {
 }
 
 // pass waits for a virtual duration.
-func (l *lab) pass(d time.Duration) { <-time.After(d) }
+func (l *lab) pass(d time.Duration) { time.Sleep(d) }
 
 // await waits until ok returns true, for some minutes of virtual time.
 func (l *lab) await(what string, ok func() bool) {

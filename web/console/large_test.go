@@ -51,7 +51,7 @@ func TestLargeCluster(t *testing.T) {
 	node := startNode(t, "n1", config)
 	startOtherMembers(t, node)
 	fill(t, node)
-	<-time.After(*warmUp)
+	time.Sleep(*warmUp) // real time: the history of the charts fills
 
 	p := browser.Open(t, "about:blank", browser.Options{Allow: regexp.MustCompile(`favicon\.ico`)}) // /health names no icon
 	measureLoads(t, p, "http://"+node.Addr()+"/")
@@ -150,7 +150,7 @@ func measureRefreshes(t *testing.T, p *browser.Page) {
 		})()`, &bytes)
 	}
 	busy, before := cpuTime(t)-before, cpuTime(t)
-	<-time.After(time.Since(began))
+	time.Sleep(time.Since(began)) // real time: the interval in which CPU time is measured
 	idle := cpuTime(t) - before
 	t.Logf("a refresh has %d bytes, and takes %v of the node's CPU time (%v for %d, less %v in an equal time without them)",
 		bytes, (busy-idle)/refreshes, busy, refreshes, idle)

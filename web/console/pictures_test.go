@@ -44,7 +44,7 @@ func TestPictures(t *testing.T) {
 	for i, node := range c.nodes {
 		clients.Go(func() { load(t.Context(), node, i) })
 	}
-	<-time.After(*warmUp)
+	time.Sleep(*warmUp) // real time: the length of the load in the charts
 
 	p.Navigate(c.url())
 	p.WaitText("#notes", "Nothing needs attention")
@@ -60,7 +60,7 @@ func TestPictures(t *testing.T) {
 	c.settle()
 
 	must(t, c.nodes[3].Stop())
-	<-time.After(*warmUp / 4)
+	time.Sleep(*warmUp / 4) // real time: the length of the fault in the charts
 	p.PreferDark(true)
 	p.WaitText("#notes", "n4 is dead")
 	p.Screenshot(filepath.Join(*pictures, "console-dead-node.png"))
@@ -73,7 +73,7 @@ func TestPictures(t *testing.T) {
 func load(ctx context.Context, node *dynamo.Node, index int) {
 	for began := time.Now(); ctx.Err() == nil; {
 		rate := float64(12+7*index) * (1 + 0.3*math.Sin(time.Since(began).Seconds()/14+float64(index)))
-		<-time.After(time.Duration(float64(time.Second) / rate))
+		time.Sleep(time.Duration(float64(time.Second) / rate)) // real time: the rate of the load
 		key := fmt.Sprint("user/", rand.IntN(pictureKeys))
 		// Failures are part of the picture.
 		if rand.IntN(3) == 0 {

@@ -44,12 +44,12 @@ func TestCertificatesCountWhileUsed(t *testing.T) {
 		first()
 		connectWith(&c, expiringIn("job", 2))()
 		connectWith(&c, expiringIn("pool", 365)) // another machine has the renewed files
-		<-time.After(24 * time.Hour)
+		time.Sleep(24 * time.Hour)
 		wantClients(t, &c, "pool,job,pool")
-		<-time.After(time.Hour)
+		time.Sleep(time.Hour)
 		second()
 		wantClients(t, &c, "pool,pool")
-		<-time.After(15 * time.Minute)
+		time.Sleep(15 * time.Minute)
 		wantClients(t, &c, "pool")
 	})
 }

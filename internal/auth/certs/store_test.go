@@ -88,7 +88,7 @@ func watch(t *testing.T, f Files) *watched {
 func (w *watched) want(what, serial, fault string, lines int) {
 	w.t.Helper()
 	for range 3 {
-		<-time.After(checkInterval)
+		time.Sleep(checkInterval)
 		if got := w.serial(); got != serial {
 			w.t.Errorf("%s: the certificate is %s; want %s", what, got, serial)
 		}
@@ -117,7 +117,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		if w.serial() != first {
 			t.Error("the files are read for each connection")
 		}
-		<-time.After(checkInterval)
+		time.Sleep(checkInterval)
 		second := w.serial()
 		if second == first {
 			t.Fatal("the new certificate is not in use")
@@ -155,7 +155,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		w.want("a certificate that has ended", second, "expired at", 1)
 		f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(time.Hour+10*time.Second), time.Hour))
 		w.want("one that begins later", second, "is valid only from", 1)
-		<-time.After(10 * time.Second)
+		time.Sleep(10 * time.Second)
 		if w.serial() == second {
 			t.Error("the certificate is not used after its begin")
 		}
@@ -202,7 +202,7 @@ func TestSecretsOfKubernetes(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(mount, "..1")); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(checkInterval)
+		time.Sleep(checkInterval)
 		if w.serial() == first {
 			t.Error("the new secret is not in use")
 		}
@@ -283,9 +283,9 @@ func TestInvalidCertificate(t *testing.T) {
 		}
 		files := f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(3*time.Hour), 100*time.Hour))
 		want(files, "valid only from")
-		<-time.After(3 * time.Hour)
+		time.Sleep(3 * time.Hour)
 		want(files, "")
-		<-time.After(8 * time.Hour)
+		time.Sleep(8 * time.Hour)
 		want(files, "expired at 2000-01-01T10:00:00Z") // with its authority
 	})
 }

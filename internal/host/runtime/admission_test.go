@@ -33,7 +33,7 @@ func foreground(t *testing.T, all []*member, length time.Duration) []time.Durati
 					t.Errorf("put: %v", r.Code)
 				}
 				took[c] = append(took[c], time.Since(began))
-				<-time.After(pause)
+				time.Sleep(pause)
 			}
 		}()
 	}
@@ -71,7 +71,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 			return n
 		}
 		for held() < keys/10 {
-			<-time.After(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 		}
 		before := held()
 		took := foreground(t, all, length)

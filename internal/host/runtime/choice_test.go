@@ -68,7 +68,7 @@ func measure(t *testing.T, requests int, one func(i int)) figures {
 				began := time.Now()
 				one(i)
 				took = append(took, time.Since(began))
-				<-time.After(5 * time.Millisecond)
+				time.Sleep(5 * time.Millisecond)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -126,7 +126,7 @@ func (c *strategy) gets(t *testing.T, what string, through int, extra func(to st
 			}
 		}
 		measure(t, warmRequests, get)
-		<-time.After(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		c.check(t, what, measure(t, figureRequests, get))
 	})
 }
@@ -171,7 +171,7 @@ func TestFiguresOfSlowNode(t *testing.T) {
 				}
 			}
 			measure(t, warmRequests, put)
-			<-time.After(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			c.check(t, "put through a node that owns no copy", measure(t, figureRequests, put))
 		})
 	}

@@ -101,7 +101,7 @@ func TestBootClockIsOnlyReadWhenNeeded(t *testing.T) {
 func TestClockOfTheSystem(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clock := newClock(Clocks{})
-		<-time.After(time.Hour)
+		time.Sleep(time.Hour)
 		if now := clock.now(); now.Mono != time.Hour || clock.lap() != time.Hour || now.Wall != time.Duration(time.Now().UnixNano()) {
 			t.Errorf("an hour after the start the time is %+v", now)
 		}

@@ -52,7 +52,7 @@ func TestCountersDoNotWaitForADisk(t *testing.T) {
 		n.Counters()
 		go c.put(0, "k", "v")
 		<-h.reads
-		<-time.After(10 * time.Second) // some rounds of gossip
+		time.Sleep(10 * time.Second) // some rounds of gossip
 		began := time.Now()
 		rounds := n.Counters().Gossip.Rounds
 		if took := time.Since(began); took > time.Second || rounds < 5 {
@@ -130,7 +130,7 @@ func TestDurations(t *testing.T) {
 		go c.get(0, "k")
 		<-h.reads
 		go c.get(0, "k") // waits in the queue
-		<-time.After(1500 * time.Millisecond)
+		time.Sleep(1500 * time.Millisecond)
 		close(h.release)
 		synctest.Wait()
 		counters := n.Counters()

@@ -67,7 +67,7 @@ func TestDamageReachesItsShard(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		if n := engine.reads("before"); n != 1 {
 			t.Errorf("%d shards have checked the record that was found before the layout; want 1", n)
@@ -81,7 +81,7 @@ func TestDamageReachesItsShard(t *testing.T) {
 		for i := range 100_000 {
 			damage.Found(core.NewKey(fmt.Append(nil, i)).Data())
 		}
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		if n := r.Status().Trees.Built - built; n < 32 {
 			t.Errorf("%d of 32 hash trees are built after too many lost records", n)
 		}

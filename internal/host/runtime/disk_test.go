@@ -86,7 +86,7 @@ func TestDiskHangs(t *testing.T) {
 				}
 				alarmed := false
 				for range 90 {
-					<-time.After(time.Second)
+					time.Sleep(time.Second)
 					alarmed = alarmed || n.Status().DiskHangs
 				}
 				own, peer := n.Status(), c.nodes[0].Status()

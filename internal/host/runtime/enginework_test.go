@@ -75,7 +75,7 @@ func TestEngineWorkIsPaced(t *testing.T) {
 			}
 			w.Done()
 		}()
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		if n := steps.Load(); n != 0 {
 			t.Errorf("the engine does %d steps before the node runs", n)
 		}
@@ -85,7 +85,7 @@ func TestEngineWorkIsPaced(t *testing.T) {
 			t.Errorf("%d slots are wanted, want 1", s.Wanted)
 		}
 		before := steps.Load()
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		if n := steps.Load() - before; n < 4*60-1 || n > 4*60+1 {
 			t.Errorf("%d MiB are moved in a minute, want 240", n)
 		}

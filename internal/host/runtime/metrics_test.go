@@ -247,7 +247,7 @@ var memberLabel = regexp.MustCompile(`(peer|target)=n\d`)
 func (w *watched) pass(d, step time.Duration) {
 	w.t.Helper()
 	for range d / step {
-		<-time.After(step)
+		time.Sleep(step)
 		w.look()
 	}
 }
@@ -271,7 +271,7 @@ func (w *watched) grows(by float64, series string, do func()) {
 		if w.sum(series) >= before+by {
 			break
 		}
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 	}
 	if got := w.sum(series) - before; got < by {
 		w.t.Errorf("%s has grown by %v; want at least %v", series, got, by)
@@ -748,7 +748,7 @@ func (w *watched) invalidGossip() {
 func (w *watched) stall() {
 	w.grows(1, "dynamo_stalls_total{}", func() {
 		w.nodes[0].engine.hold()
-		<-time.After(3 * time.Minute)
+		time.Sleep(3 * time.Minute)
 		w.nodes[0].engine.release()
 	})
 	w.healed()

@@ -27,7 +27,7 @@ func (l busyEngine) Commit(batch []core.Write, d core.Durability, done func(erro
 			keys++
 		}
 	}
-	<-time.After(time.Duration(keys) * step)
+	time.Sleep(time.Duration(keys) * step)
 	l.Engine.Commit(batch, d, done)
 }
 
@@ -45,7 +45,7 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 	began, sent := time.Now(), 0
 	counts := func(at time.Duration) bool { return at >= warm }
 	for at := time.Duration(0); at < warm+counted; at += tick {
-		<-time.After(time.Until(began.Add(at)))
+		time.Sleep(time.Until(began.Add(at)))
 		for ; sent < int(at.Seconds()*float64(rate)); sent++ {
 			i := sent
 			ctx, cancel := context.WithTimeout(c.t.Context(), timeout)

@@ -28,7 +28,7 @@ func (d *coldDisk) Get(key []byte) ([]byte, error) {
 	first, delay := d.reads[string(key)] == 1, d.delay
 	d.mu.Unlock()
 	if first {
-		<-time.After(delay)
+		time.Sleep(delay)
 	}
 	return d.Engine.Get(key)
 }
@@ -132,7 +132,7 @@ func TestRowsDoNotBlockALoop(t *testing.T) {
 			}
 			var slowest time.Duration
 			for range 20 {
-				<-time.After(delay)
+				time.Sleep(delay)
 				began := time.Now()
 				c.get(0, "in memory")
 				slowest = max(slowest, time.Since(began))

@@ -36,7 +36,7 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 		}
 		const enough = id.MinTombstoneTTL + 3*time.Minute
 		c.network.Isolate("n4")
-		<-time.After(enough)
+		time.Sleep(enough)
 		if n := removed(); n > 0 {
 			t.Errorf("%d tombstones are removed while a member cannot be reached", n)
 		}
@@ -44,7 +44,7 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 			t.Errorf("forgetting %+v; want it blocked by n4", f)
 		}
 		c.network.Heal()
-		<-time.After(enough)
+		time.Sleep(enough)
 		if n := removed(); n != keys*replicas {
 			t.Errorf("%d tombstones are removed of %d keys with %d replicas each", n, keys, replicas)
 		}

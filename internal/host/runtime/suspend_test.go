@@ -112,7 +112,7 @@ func TestRequestsSucceedAfterTheClockWasSet(t *testing.T) {
 		c, machine := newClocked(t, 3, nil)
 		for i, by := range []time.Duration{50 * 365 * 24 * time.Hour, -time.Hour, time.Hour, time.Minute, -time.Second} {
 			machine.set.Add(int64(by))
-			<-time.After(3 * time.Second)
+			time.Sleep(3 * time.Second)
 			for n := range c.nodes {
 				key := fmt.Sprint(i, n)
 				if r := c.put(n, key, "v"); r.Outcome != core.Written {

@@ -218,7 +218,7 @@ func TestNoPairsWithoutAntiEntropy(t *testing.T) {
 	for every, want := range map[time.Duration]int{compareEach: 3 * 32, 0: 0} {
 		bubble.Test(t, func(t *testing.T) {
 			nodes := members(t, newNetwork(), func(o *runtime.Options) { o.Node.AntiEntropyInterval = every })
-			<-time.After(10 * time.Second) // until the shards have reported their pairs
+			time.Sleep(10 * time.Second) // until the shards have reported their pairs
 			pairs := 0
 			for _, m := range nodes {
 				pairs += m.Status().Trees.Pairs

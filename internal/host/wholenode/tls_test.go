@@ -28,14 +28,14 @@ func TestExpiryOfCertificateIsLogged(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var watching sync.WaitGroup
 		watching.Go(func() { s.watchValidity(ctx) })
-		<-time.After(time.Hour + 3*validityInterval)
+		time.Sleep(time.Hour + 3*validityInterval)
 		if s.TLS().Invalid == "" {
 			t.Error("the status does not say that the certificate has ended")
 		}
 		renewed := tlstest.NewAuthority(t)
 		renewed.Folder = a.Folder
 		renewed.Node("n1")
-		<-time.After(3 * validityInterval)
+		time.Sleep(3 * validityInterval)
 		cancel()
 		watching.Wait()
 		for _, want := range []string{"of this node is not valid", "is valid again"} {

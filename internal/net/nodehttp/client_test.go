@@ -119,11 +119,11 @@ func TestSilence(t *testing.T) {
 			go func() {
 				r, err := http.ReadRequest(bufio.NewReader(far))
 				for err == nil {
-					<-time.After(silence / 3)
+					time.Sleep(silence / 3)
 					_, err = io.CopyN(io.Discard, r.Body, piece)
 				}
 				for _, part := range test.answer {
-					<-time.After(silence / 3)
+					time.Sleep(silence / 3)
 					_, _ = io.WriteString(far, part)
 				}
 			}()

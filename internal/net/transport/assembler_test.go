@@ -136,7 +136,7 @@ func TestIncompleteMessagesAreDropped(t *testing.T) {
 		}
 		p.requireNoMemory()
 		_, _ = p.send(0, first)
-		<-time.After(maxAge + time.Second)
+		time.Sleep(maxAge + time.Second)
 		synctest.Wait()
 		p.requireNoMemory()
 	})

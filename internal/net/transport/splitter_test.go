@@ -115,13 +115,13 @@ func TestPartsWithoutProgress(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		w.sendLarge(t, 1, 10, time.Hour)
 		for range 3 {
-			<-time.After(Silence - time.Second)
+			time.Sleep(Silence - time.Second)
 			w.answer(t, false)
 		}
 		if _, dropped := w.state(); dropped != 0 {
 			t.Fatal("a connection with progress is dropped")
 		}
-		<-time.After(Silence + 2*checkInterval)
+		time.Sleep(Silence + 2*checkInterval)
 		if _, dropped := w.state(); dropped != 1 {
 			t.Errorf("%d connections without progress are dropped; want 1", dropped)
 		}
@@ -136,11 +136,11 @@ func TestExpiredMessagesAreCancelled(t *testing.T) {
 		w.sendLarge(t, 1, 10, time.Second)
 		w.sendLarge(t, 2, 10, time.Second) // no part of it was sent
 		w.now.Store(int64(time.Second))
-		<-time.After(2 * checkInterval)
+		time.Sleep(2 * checkInterval)
 		synctest.Wait()
 		w.requireCounts(t, 0, 1)
 		w.now.Store(int64(time.Second + 3*perMiB))
-		<-time.After(2 * checkInterval)
+		time.Sleep(2 * checkInterval)
 		synctest.Wait()
 		w.requireCounts(t, 0, 2)
 		if s := w.Stats(); s.Expired != 2 {

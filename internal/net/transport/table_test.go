@@ -192,13 +192,13 @@ func (w *testTable) requireCounts(t *testing.T, sent, failed int) {
 func TestIdleAddressIsRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		w.send(t, "a", 1)
-		<-time.After(idleAfter - time.Second)
+		time.Sleep(idleAfter - time.Second)
 		w.send(t, "a", 2)
-		<-time.After(idleAfter - time.Second)
+		time.Sleep(idleAfter - time.Second)
 		if known, dropped := w.state(); known != 1 || dropped != 0 {
 			t.Fatal("an address is removed, but was used recently")
 		}
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		if known, dropped := w.state(); known != 0 || dropped != 1 {
 			t.Fatalf("%d addresses after the time, %d dropped; want none and one", known, dropped)
 		}
@@ -228,7 +228,7 @@ func (w *testTable) connectTo(t *testing.T, node id.Node) {
 func TestAnotherNodeAtTheAddress(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		for i, at := range []id.Node{"n3", "n2"} {
-			<-time.After(longestPause)
+			time.Sleep(longestPause)
 			w.connectTo(t, at)
 			for _, size := range []int{1, 2 * wire.MaxUnsplitBytes} {
 				e := envelope(1, size, time.Hour)
@@ -253,7 +253,7 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 			if !w.Send("a", e) {
 				t.Fatal("the envelope is refused")
 			}
-			<-time.After(longestPause)
+			time.Sleep(longestPause)
 		}
 		if _, dropped := w.state(); dropped != 1 {
 			t.Errorf("%d connections are replaced, although the last one is right", dropped)
@@ -310,7 +310,7 @@ func TestPause(t *testing.T) {
 		w.unready = true
 		for n := range uint64(3) {
 			w.send(t, "a", n)
-			<-time.After(longestPause)
+			time.Sleep(longestPause)
 		}
 		w.send(t, "a", 3)
 		w.unready = false
@@ -359,7 +359,7 @@ func TestPausesIncrease(t *testing.T) {
 		if time.Until(p.next) > longestPause || p.due() {
 			t.Error("a pause above one second, or none")
 		}
-		<-time.After(longestPause)
+		time.Sleep(longestPause)
 		if !p.due() {
 			t.Error("the pause does not end")
 		}
@@ -388,10 +388,10 @@ func TestSomeEnvelopesWait(t *testing.T) {
 			synctest.Wait()
 		}
 		queue(1, true)
-		<-time.After(longestWait / 2)
+		time.Sleep(longestWait / 2)
 		queue(2, true)
 		w.requireCounts(t, 0, 0)
-		<-time.After(longestWait / 2)
+		time.Sleep(longestWait / 2)
 		synctest.Wait()
 		w.requireCounts(t, 2, 0)
 		queue(3, true)
@@ -402,9 +402,9 @@ func TestSomeEnvelopesWait(t *testing.T) {
 			queue(5+n, true)
 		}
 		w.requireCounts(t, 4+enoughToSend, 0)
-		<-time.After(2 * longestWait)
+		time.Sleep(2 * longestWait)
 		queue(100, true)
-		<-time.After(longestWait)
+		time.Sleep(longestWait)
 		synctest.Wait()
 		w.requireCounts(t, 5+enoughToSend, 0)
 	})

@@ -146,7 +146,7 @@ func TestRestoreIntoUse(t *testing.T) {
 	c.remove("b/deleted")
 	c.put("a/siblings", version.Clock{}, version.Write{Data: []byte("new")})
 	c.overwrite("a/later", "new")
-	<-time.After(time.Until(soon))
+	time.Sleep(time.Until(soon)) // real time: the TTL of a/ends
 
 	files, prefix := []string{path}, []byte("a/")
 	before := c.values()

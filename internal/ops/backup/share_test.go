@@ -27,7 +27,7 @@ func TestShare(t *testing.T) {
 			jobs[i] = i
 		}
 		err := share(t.Context(), testNodes(&said), 4, slices.Values(jobs), func(_ context.Context, addr string, job *int) error {
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			mu.Lock()
 			defer mu.Unlock()
 			if addr == "b" {

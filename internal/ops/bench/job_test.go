@@ -33,7 +33,7 @@ func newFakeRedis() *fakeRedis {
 }
 
 func (f *fakeRedis) Command(_ context.Context, args ...any) (any, error) {
-	<-time.After(10 * time.Millisecond)
+	time.Sleep(10 * time.Millisecond)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	command, name := args[0].(string), args[1].(string)

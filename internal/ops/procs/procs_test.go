@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // nodeEnv makes this test program run as a fake node.
@@ -142,22 +143,13 @@ func TestRestart(t *testing.T) {
 // awaitSuspended waits until the process is suspended.
 func awaitSuspended(t *testing.T, n *Node) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
+	eventually.True(t, "the process to be suspended", func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Process().PID()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(stat), ") T ") {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-t.Context().Done():
-			t.Fatal("the process is not suspended")
-		}
-	}
+		return strings.Contains(string(stat), ") T ")
+	})
 }
 
 func TestSuspendAndResume(t *testing.T) {

@@ -13,7 +13,7 @@ func TestOnlyLongStepsAreReported(t *testing.T) {
 		w := New(time.Second, func(_ Step, lasted time.Duration) { reports <- lasted })
 		for range 11 {
 			s := w.Begin()
-			<-time.After(700 * time.Millisecond)
+			time.Sleep(700 * time.Millisecond)
 			w.End(s)
 		}
 		s, began := w.Begin(), time.Now()
@@ -25,7 +25,7 @@ func TestOnlyLongStepsAreReported(t *testing.T) {
 		if !w.Runs(s) || !w.End(s) || w.End(s) || w.Runs(s) {
 			t.Error("a step does not end exactly once")
 		}
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		if len(reports) > 0 || w.armed.Load() {
 			t.Error("the timer runs without a step")
 		}

@@ -59,7 +59,7 @@ func TestArrivingFramesShareMemory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		<-time.After(silentFor / 2)
+		time.Sleep(silentFor / 2)
 		c, began := connect(), time.Now()
 		c.send(put(1, "v"))
 		if collect(t, c.Recv, 1); time.Since(began) > 0 {
@@ -231,13 +231,13 @@ func TestStalledReaderOfStream(t *testing.T) {
 // wantStallToEnd checks that a stalled client keeps its memory until that is short.
 func wantStallToEnd(t *testing.T, s *Service) {
 	t.Helper()
-	<-time.After(2 * rules.MaxStall)
+	time.Sleep(2 * rules.MaxStall)
 	if s.memory.Held() == 0 {
 		t.Error("the replies were dropped, although there is enough memory")
 	}
 	const others = rules.MaxHeldBytes * 3 / 4
 	s.memory.Add(others)
-	<-time.After(2 * rules.StallInterval)
+	time.Sleep(2 * rules.StallInterval)
 	if held := s.memory.Held() - others; held != 0 {
 		t.Errorf("the client still has %d bytes", held)
 	}

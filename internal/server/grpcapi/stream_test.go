@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // get returns a read with the ID n.
@@ -120,13 +120,14 @@ func wantEnd(t *testing.T, stream ends) {
 // wantFree waits until no request holds memory.
 func wantFree(t *testing.T, s *Service) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for s.memory.Held() != 0 {
-		if ctx.Err() != nil {
-			t.Fatal("completed requests still hold memory")
+	err := eventually.Within(t.Context(), time.Minute, eventually.Pause, func() error {
+		if held := s.memory.Held(); held != 0 {
+			return fmt.Errorf("completed requests still hold %d bytes", held)
 		}
-		runtime.Gosched()
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -157,9 +158,7 @@ func TestManyRunning(t *testing.T) {
 	if err := <-sent; err != nil {
 		t.Fatal(err)
 	}
-	for f.count() < maxRunning+more {
-		runtime.Gosched()
-	}
+	eventually.True(t, "the requests to reach the backend", func() bool { return f.count() >= maxRunning+more })
 	if held := s.memory.Held(); held < (maxRunning+more)*callBytes {
 		t.Errorf("the requests count as %d bytes", held)
 	}
@@ -251,9 +250,7 @@ func TestUnreadRepliesLeaveMemory(t *testing.T) {
 		if err := stream.Send(batch); err != nil {
 			t.Fatal(err)
 		}
-		for f.count() < (n+1)*gets {
-			runtime.Gosched()
-		}
+		eventually.True(t, "the requests to reach the backend", func() bool { return f.count() >= (n+1)*gets })
 		f.release()
 	}
 	stream, err := kv.Stream(t.Context())
@@ -292,9 +289,7 @@ func TestClientGoesAway(t *testing.T) {
 	if err := stream.Send(batch); err != nil {
 		t.Fatal(err)
 	}
-	for f.count() < len(batch.Requests) {
-		runtime.Gosched()
-	}
+	eventually.True(t, "the requests to reach the backend", func() bool { return f.count() >= len(batch.Requests) })
 	cancel()
 	if _, err := stream.Recv(); status.Code(err) != codes.Canceled {
 		t.Errorf("the stream ends with %v", err)
@@ -451,9 +446,7 @@ func TestStreamReadsAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for f.count() < messages {
-		runtime.Gosched()
-	}
+	eventually.True(t, "the requests to reach the backend", func() bool { return f.count() >= messages })
 	close(f.busy)
 	f.release()
 	collect(t, stream.Recv, messages)

@@ -84,7 +84,7 @@ func TestStalledUploads(t *testing.T) {
 			from, client := io.Pipe()
 			go func() {
 				for part := range slices.Chunk(message[:sent], progressBytes/2) {
-					<-time.After(silentFor / 3)
+					time.Sleep(silentFor / 3)
 					_, _ = client.Write(part)
 				}
 				if sent == len(message) {

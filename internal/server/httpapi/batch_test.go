@@ -24,7 +24,7 @@ type table struct {
 }
 
 func (b *table) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	<-time.After(b.delay)
+	time.Sleep(b.delay)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := q.Key.String()

@@ -36,7 +36,7 @@ func TestSlowProgress(t *testing.T) {
 			if _, err := io.WriteString(conn, value[sent:sent+piece]); err != nil {
 				t.Fatalf("after %v: %v", time.Since(began), err)
 			}
-			<-time.After(pause)
+			time.Sleep(pause)
 		}
 		resp, err := http.ReadResponse(in, nil)
 		if err != nil || resp.StatusCode != http.StatusNoContent || string(f.asked.Value) != value {
@@ -54,7 +54,7 @@ func TestSlowProgress(t *testing.T) {
 			if _, err := io.CopyN(io.Discard, resp.Body, piece); err != nil {
 				t.Fatalf("after %v: %v", time.Since(began), err)
 			}
-			<-time.After(pause)
+			time.Sleep(pause)
 		}
 		_ = resp.Body.Close()
 		if took := time.Since(began); took < writeTimeout {
@@ -82,7 +82,7 @@ func TestStalledAnswer(t *testing.T) {
 		if _, err := io.CopyN(io.Discard, conn, 1<<10); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(progressTimeout + time.Second)
+		time.Sleep(progressTimeout + time.Second)
 		if n, _ := io.Copy(io.Discard, conn); n > progressBytes {
 			t.Errorf("the client got %d more bytes after the pause", n)
 		}

@@ -37,7 +37,7 @@ func newRowLister(t *testing.T, collections map[string]string) *rowLister {
 }
 
 func (b *rowLister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	<-time.After(b.delay)
+	time.Sleep(b.delay)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.asked++; b.asked == b.fails {

@@ -59,7 +59,7 @@ func withWaiters(t *testing.T, test func(t *testing.T, row *oneRow, w *Watches, 
 		for _, one := range all {
 			one.Close()
 		}
-		<-time.After(2 * keepAnswer)
+		time.Sleep(2 * keepAnswer)
 		if s := w.Stats(); s.Reads != 0 || s.Bytes != 0 || len(w.waiters.conns)+len(w.waiters.answers.latest) != 0 {
 			t.Errorf("without waiters the figures are %+v", s)
 		}
@@ -148,7 +148,7 @@ func TestWaitingReadsTakeTurns(t *testing.T) {
 		var begun atomic.Int32
 		get := func(*core.Request) core.Result {
 			begun.Add(1)
-			<-time.After(time.Millisecond)
+			time.Sleep(time.Millisecond)
 			return core.Result{Code: core.CodeNotFound}
 		}
 		for range 2 * maxWaitReads {
@@ -196,7 +196,7 @@ func TestManyWatchersAreDismissedInTurn(t *testing.T) {
 			})
 		}
 		running.Go(func() { w.Dismiss(nil) })
-		<-time.After(watchers * dismissPause / 2)
+		time.Sleep(watchers * dismissPause / 2)
 		if n := gone.Load(); n < watchers/4 || n > watchers*3/4 {
 			t.Errorf("%d of %d watchers have left after half of the time", n, watchers)
 		}

@@ -32,7 +32,7 @@ func newDisk(t *testing.T, syncTime time.Duration) *disk {
 		New: func() struct{} { return struct{}{} }, Written: func(*groupcommit.Group[struct{}]) {},
 		Write: func(*groupcommit.Group[struct{}]) {
 			d.syncs.Add(1)
-			<-time.After(syncTime)
+			time.Sleep(syncTime)
 		},
 	})
 	go d.Run()

@@ -236,7 +236,7 @@ func TestBackpressure(t *testing.T) {
 		if n := len(returned); n != fit {
 			t.Errorf("%d commits returned before the first transaction, want %d", n, fit)
 		}
-		<-time.After(time.Second) // virtual time
+		time.Sleep(time.Second) // virtual time
 		for range batches {
 			<-l.entered
 			l.proceed <- struct{}{}

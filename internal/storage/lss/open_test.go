@@ -74,7 +74,7 @@ func TestOpenLogsProgress(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			disk := sealedStore(t)
 			var log bytes.Buffer
-			o := options(onHintOpen(disk, func() { <-time.After(test.each) }), false)
+			o := options(onHintOpen(disk, func() { time.Sleep(test.each) }), false)
 			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			e := mustOpen(t, o)
 			if err := e.Close(); err != nil {

@@ -150,7 +150,7 @@ func scrubDamagedByte(t *testing.T, disk *faultfs.Disk, name string, at int, wan
 	synctest.Wait()
 	b := scrubbedFiles(t, fs)[name] // this read also fills the page cache
 	damageByte(t, disk.FS(), "data/"+name, at, b[at])
-	<-time.After(2 * scrubEach) // the first pass does not begin with the first segment
+	time.Sleep(2 * scrubEach) // the first pass does not begin with the first segment
 	synctest.Wait()
 	stats := e.Stats()
 	if stats.Scrub.Found != 1 || stats.Scrub.Passes == 0 || !strings.Contains(log.String(), "damage") {
@@ -198,7 +198,7 @@ func TestScrubPace(t *testing.T) {
 			for range cap(work.steps) {
 				work.steps <- struct{}{}
 			}
-			<-time.After(10 * scrubEach)
+			time.Sleep(10 * scrubEach)
 			synctest.Wait()
 			s, moved := e.Stats(), work.bytes.Load()
 			if each == 0 {
@@ -235,7 +235,7 @@ func TestScrubContinuesAfterRestart(t *testing.T) {
 		found := uint64(0)
 		for range 12 {
 			e := mustOpen(t, scrubOptions(fs, false, &recorder))
-			<-time.After(scrubEach / 6)
+			time.Sleep(scrubEach / 6)
 			synctest.Wait()
 			found += e.Stats().Scrub.Found
 			if err := e.Close(); err != nil {
@@ -278,7 +278,7 @@ func TestScrubContinuesWithinSegment(t *testing.T) {
 		}
 		for range 12 {
 			e := mustOpen(t, large(false))
-			<-time.After(scrubEach / 12)
+			time.Sleep(scrubEach / 12)
 			synctest.Wait()
 			if err := e.Close(); err != nil {
 				t.Fatal(err)

@@ -1,3 +1,4 @@
 // Package archtest tests which package may import which, and that packages without IO
-// start no goroutines. The linter forbidigo keeps the clock out of them.
+// start no goroutines. The linter forbidigo keeps the clock out of them. It also tests
+// that the code of all modules sleeps only where contributing/testing.md allows it.
 package archtest

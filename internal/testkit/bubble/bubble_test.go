@@ -17,7 +17,8 @@ func TestTimersThatAreDue(t *testing.T) {
 		for range 8 {
 			all.Go(func() {
 				for range 10_000 {
-					<-time.After(0)
+					due := time.After(0) // time.Sleep would return without running a timer
+					<-due
 				}
 			})
 		}

@@ -120,7 +120,7 @@ func TestDeadlines(t *testing.T) {
 			t.Errorf("a write past the deadline: %v", err)
 		}
 		go func() {
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			_ = b.SetReadDeadline(time.Now()) // ends a read that has started
 		}()
 		want(t, b, "", os.ErrDeadlineExceeded)

@@ -15,11 +15,11 @@ func simulateChange(p *cli.Progress) {
 	show := ofChange(p, 20*time.Second)
 	for i := range 31 {
 		show("copying partitions", 100+max(0, i-20)*30, 400)
-		<-time.After(300 * time.Millisecond)
+		time.Sleep(300 * time.Millisecond)
 	}
 	for range 30 {
 		show("moving reads to the new owners", 0, 0)
-		<-time.After(300 * time.Millisecond)
+		time.Sleep(300 * time.Millisecond)
 	}
 }
 

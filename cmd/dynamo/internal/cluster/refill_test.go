@@ -54,7 +54,7 @@ func TestRefillBar(t *testing.T) {
 	l := parsedLayout(t, `"refill":{"partitions":16,"left":4,"bytes_left":4096,"bytes_per_second":1024,"seconds_left":5}`)
 	bar := clitest.Progress(t, true, func(p *cli.Progress) {
 		showRefills(p, l)
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		showRefills(p, l)
 	})
 	if want := "[##################......] refilling n2: 75 %, 4 of 16 partitions left, about 4.0 KiB or 5s at 1.0 KiB/s"; !strings.Contains(bar, want) {

@@ -22,7 +22,7 @@ func simulateMigration(p *cli.Progress) {
 				q.TotalKeys, q.TotalBytes = 4000, 4<<30
 			}
 			ofMigration(p, q)
-			<-time.After(300 * time.Millisecond)
+			time.Sleep(300 * time.Millisecond)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func simulateCheck(p *cli.Progress) {
 			q.Records = uint64(i)
 		}
 		ofCheck(p, q)
-		<-time.After(300 * time.Millisecond)
+		time.Sleep(300 * time.Millisecond)
 	}
 }
 
@@ -45,7 +45,7 @@ func simulateBackup(p *cli.Progress) {
 	for i := range 41 {
 		q := backup.Progress{Resuming: i <= 10, Partitions: 10 * i, TotalPartitions: 400, Keys: uint64(1000 * i), Bytes: int64(i) << 20}
 		ofBackup(p, q)
-		<-time.After(300 * time.Millisecond)
+		time.Sleep(300 * time.Millisecond)
 	}
 }
 

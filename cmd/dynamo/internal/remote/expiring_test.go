@@ -33,7 +33,7 @@ func TestWarnOfExpiry(t *testing.T) {
 		check(certs.Files{}, "")
 		check(a.Client("short-lived"), "")
 		check(old, "old.pem: the certificate or its authority expires at 2000-01-01T01:00:00Z")
-		<-time.After(2 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		check(old, "expired at 2000-01-01T01:00:00Z")
 	})
 }

@@ -188,6 +188,6 @@ func TestNoClients(t *testing.T) {
 		if !isOver(done) {
 			t.Error("the channel is open after a silent connection has ended")
 		}
-		pass(time.Second)
+		time.Sleep(time.Second)
 	})
 }

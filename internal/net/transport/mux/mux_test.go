@@ -150,9 +150,6 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// pass lets virtual time pass.
-func pass(d time.Duration) { <-time.After(d) }
-
 // The deadline for the first bytes does not apply later.
 func TestFirstDeadlineIsRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
@@ -160,7 +157,7 @@ func TestFirstDeadlineIsRemoved(t *testing.T) {
 		client := p.dial(t)
 		go func() {
 			_, _ = io.WriteString(client, "GET /")
-			pass(10 * detectTimeout)
+			time.Sleep(10 * detectTimeout)
 			_, _ = io.WriteString(client, "health")
 			_ = client.Close()
 		}()
@@ -190,24 +187,24 @@ func TestSlowConnectionsAreClosed(t *testing.T) {
 				if _, err := io.WriteString(slow, preface[i:i+1]); err != nil {
 					return
 				}
-				pass(time.Second)
+				time.Sleep(time.Second)
 			}
 		})
 		gone := p.dial(t)
 		_, _ = io.WriteString(gone, "PRI")
 		_ = gone.Close()
 
-		pass(detectTimeout - time.Second/2)
+		time.Sleep(detectTimeout - time.Second/2)
 		synctest.Wait()
 		if ended(silent) || ended(slow) {
 			t.Errorf("a connection is closed before %s", detectTimeout)
 		}
-		pass(time.Second)
+		time.Sleep(time.Second)
 		synctest.Wait()
 		if !ended(slow) {
 			t.Errorf("a slow connection is open after %s", detectTimeout)
 		}
-		pass(time.Hour)
+		time.Sleep(time.Hour)
 		if _, err := io.WriteString(silent, redisArray); err != nil {
 			t.Fatalf("the first command after an hour: %v", err)
 		}
@@ -250,7 +247,7 @@ func TestSilenceWithTLS(t *testing.T) {
 		if err := quiet.HandshakeContext(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		pass(time.Minute)
+		time.Sleep(time.Minute)
 		if !ended(stranger) {
 			t.Error("a connection without a handshake is open")
 		}

@@ -83,14 +83,14 @@ func TestPings(t *testing.T) {
 		a, b := start(t, n, "a", nil), start(t, n, "b", nil)
 		a.ask(t, 1)
 		<-b.delivered
-		<-time.After(4 * time.Minute) // less than the time after which the transport removes an idle address
+		time.Sleep(4 * time.Minute) // less than the time after which the transport removes an idle address
 		a.ask(t, 2)
 		<-b.delivered
 		if a.dials.Load() != 1 {
 			t.Errorf("%d connections were made for one idle peer", a.dials.Load())
 		}
 		n.Split([]string{"a"}, []string{"b"})
-		<-time.After(transport.Silence + time.Second)
+		time.Sleep(transport.Silence + time.Second)
 		n.Heal()
 		a.ask(t, 3)
 		if e := <-b.delivered; e.Req != 3 || a.dials.Load() != 2 {
@@ -156,7 +156,7 @@ func TestOlderNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := start(t, n, "b", nil)
-		<-time.After(time.Second) // a shorter connection would count as a failure
+		time.Sleep(time.Second) // a shorter connection would count as a failure
 		by.end()
 		synctest.Wait()
 		a.ask(t, 2)

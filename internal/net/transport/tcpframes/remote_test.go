@@ -48,7 +48,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 		for range 3 {
 			for _, remote := range []bool{false, true} {
 				moved.Store(remote)
-				<-time.After(transport.PingAfter + time.Second)
+				time.Sleep(transport.PingAfter + time.Second)
 				a.relay(t, b, r)
 				if size := a.relay(t, b, r); (size < 700) != remote {
 					t.Errorf("a message has %d bytes on the link; the peer is in another datacentre: %v", size, remote)
@@ -59,7 +59,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 		a.relay(t, b, r)
 		n.Split([]string{"a"}, []string{"b"})
 		a.ask(t, 1) // is lost
-		<-time.After(transport.PingAfter + transport.PingTimeout + time.Second)
+		time.Sleep(transport.PingAfter + transport.PingTimeout + time.Second)
 		n.Heal()
 		a.relay(t, b, r)
 		if s := b.Stats(); s.Invalid != 0 {
@@ -77,7 +77,7 @@ func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
 		b, r := start(t, n, "b", nil), newRelays()
 		for _, d := range []core.Distance{core.SameZone, core.OtherZone, core.SameZone} {
 			distance.Store(d)
-			<-time.After(transport.PingAfter + time.Second)
+			time.Sleep(transport.PingAfter + time.Second)
 			size := uint64(0)
 			for range 50 {
 				size = a.relay(t, b, r)

@@ -70,7 +70,7 @@ func TestTrafficOfPuts(t *testing.T) {
 				Partition: got.Partition, Stamp: got.Stamp, Deadline: b.mono() + id.MaxMessageAge, CanWait: true, Msg: &core.Relayed{},
 			})
 			b.Flush("a:1")
-			<-time.After(interval)
+			time.Sleep(interval)
 			for len(a.delivered) > 0 {
 				<-a.delivered
 			}
