@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -74,17 +75,19 @@ func TestCheckWaits(t *testing.T) {
 // checkWaits reports the forbidden waits in the files of one folder.
 func checkWaits(positions *token.FileSet, files []*ast.File, report func(at token.Pos, problem string)) {
 	ships := func(file *ast.File) bool { return isProduct(positions.File(file.Pos()).Name()) }
-	virtual := namesInVirtualTime(slices.DeleteFunc(slices.Clone(files), ships))
+	virtual := sync.OnceValue(func() map[string]bool { // most folders have no sleep
+		return namesInVirtualTime(slices.DeleteFunc(slices.Clone(files), ships))
+	})
 	for _, file := range files {
 		for _, at := range bareTimers(file) {
 			report(at, bareTimer)
 		}
 		for _, decl := range file.Decls {
-			for _, at := range mentions(decl)["time.Sleep"] {
+			for _, at := range sleeps(decl) {
 				switch {
 				case ships(file):
 					report(at, sleepInProduct)
-				case !virtual[nameOf(decl)] && !hasRealTimeMark(positions, file, at):
+				case !hasRealTimeMark(positions, file, at) && !virtual()[nameOf(decl)]:
 					report(at, sleepInTest)
 				}
 			}
@@ -104,6 +107,16 @@ func hasRealTimeMark(positions *token.FileSet, file *ast.File, at token.Pos) boo
 		sameLine := positions.Position(c.Pos()).Line == positions.Position(at).Line
 		return sameLine && strings.HasPrefix(c.List[0].Text, realTimeMark)
 	})
+}
+
+// sleeps finds the uses of time.Sleep.
+func sleeps(decl ast.Decl) (found []token.Pos) {
+	for n := range ast.Preorder(decl) {
+		if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "Sleep" && types.ExprString(s.X) == "time" {
+			found = append(found, s.Pos())
+		}
+	}
+	return found
 }
 
 // bareTimers finds the receives from new timers that nothing else can end. They are sleeps by another name.
@@ -173,17 +186,16 @@ func nameOf(decl ast.Decl) string {
 	return f.Name.Name
 }
 
-// mentions returns where a declaration has each name, such as "disk" or "time.Sleep".
-func mentions(decl ast.Decl) map[string][]token.Pos {
-	found := make(map[string][]token.Pos)
+// mentions returns the names in a declaration, such as "disk" or "bubble.Test".
+func mentions(decl ast.Decl) map[string]bool {
+	found := make(map[string]bool)
 	ast.Inspect(decl, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.Ident:
-			found[n.Name] = append(found[n.Name], n.Pos())
+			found[n.Name] = true
 		case *ast.SelectorExpr:
 			if qualifier, ok := n.X.(*ast.Ident); ok {
-				name := qualifier.Name + "." + n.Sel.Name
-				found[name] = append(found[name], n.Pos())
+				found[qualifier.Name+"."+n.Sel.Name] = true
 				return false
 			}
 		}
