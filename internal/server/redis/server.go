@@ -44,6 +44,8 @@ type Options struct {
 	Logger      *slog.Logger
 	// LocalConditions lets database 0 take NX, XX and scripts, and sends all its writes to the first live owner of their key.
 	LocalConditions bool
+	// Unordered has the databases, from 1 to 15, in which a command waits only for earlier ones with a common key.
+	Unordered []uint8
 }
 
 // Server serves clients of Redis. It is safe for concurrent use.
@@ -53,6 +55,7 @@ type Server struct {
 
 	catalogue catalogue
 	refusals  refusal.Counts
+	waits     orderWaits
 	broker    *pubsub.Broker
 	batches   *batch.Runner
 	scripts   *script.Engine
@@ -68,20 +71,22 @@ type Server struct {
 	bookmarks bookmarks
 	previous  atomic.Bool // returnsPrevious is true, and stays so
 
-	stop       context.CancelFunc // ends watchRights
+	stop       context.CancelFunc // ends watchRights, and closes stopped
+	stopped    <-chan struct{}    // ends the pauses of commands that try again
 	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
 }
 
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
-	s.catalogue = newCatalogue()
-	s.scripts = script.NewEngine(s.catalogue.specs)
-	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
-	s.conns = frame.NewAsyncServer(s.serve)
-	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
+	s.stopped = ctx.Done()
+	s.catalogue = newCatalogue()
+	s.scripts = script.NewEngine(s.catalogue.specs)
+	s.batches = batch.New(batch.Options{Do: s.do, Stopped: s.stopped, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
+	s.conns = frame.NewAsyncServer(s.serve)
+	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	if o.Users != nil {
 		s.background.Go(func() { s.watchRights(ctx) })
 	}
@@ -100,10 +105,10 @@ func (s *Server) Leave() {
 
 // Close closes all connections and waits for their goroutines. The backend must have answered all requests.
 func (s *Server) Close() {
+	s.stop()
 	s.conns.Close()
 	s.batches.Wait()
 	s.broker.Close()
-	s.stop()
 	s.background.Wait()
 }
 
