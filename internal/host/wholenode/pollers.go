@@ -15,10 +15,14 @@ const (
 	// pollerPatience is the time after which such a goroutine is replaced if it waits, for example for the disk. It is far above
 	// a usual round.
 	pollerPatience = 10 * time.Millisecond
+
+	// longestRound limits the time for which such a goroutine reads clients before it serves the peers. A peer's vote takes two or
+	// three rounds. Connections without pipelines need less for a full round, so their batches stay as large as they can be.
+	longestRound = 2 * time.Millisecond
 )
 
 func pollersFor(cores int) int { return max(1, cores/coresPerPoller) }
 
 func newPollers(endRound func() (again bool)) *poll.Group {
-	return poll.NewGroup(pollersFor(runtime.GOMAXPROCS(0)), pollerPatience, endRound)
+	return poll.NewGroup(pollersFor(runtime.GOMAXPROCS(0)), poll.Limits{Round: longestRound, Call: pollerPatience}, endRound)
 }

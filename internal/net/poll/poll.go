@@ -17,9 +17,18 @@ const maxReady = 64
 // spend a tenth of its time on growing their stacks.
 const maxSpare = 64
 
+// Limits are the times for which one part of a poller's work may delay the others.
+type Limits struct {
+	// Round is the time after which a round leaves its remaining connections to the next one.
+	Round time.Duration
+	// Call limits a call of afterRound, and the read of one connection. After once or twice this time, the poller
+	// continues on another goroutine.
+	Call time.Duration
+}
+
 // Group has some pollers, which start with their first connections. It is safe for concurrent use.
 type Group struct {
-	patience   time.Duration
+	limits     Limits
 	afterRound func() (again bool)
 	running    sync.WaitGroup // all goroutines
 	toSpare    chan *poller   // spare goroutines wait for it
@@ -32,11 +41,10 @@ type Group struct {
 	next    int        // the poller for the next connection
 }
 
-// NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data. If that
-// call or the read of a connection takes longer than once or twice the patience, the poller continues on another goroutine.
+// NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data.
 // If afterRound returns true, it is called again soon, even if no connection has data.
-func NewGroup(n int, patience time.Duration, afterRound func() (again bool)) *Group {
-	g := &Group{patience: patience, afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
+func NewGroup(n int, limits Limits, afterRound func() (again bool)) *Group {
+	g := &Group{limits: limits, afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
 	g.endSpare = sync.OnceFunc(func() { close(g.closed) })
 	return g
 }
@@ -66,7 +74,7 @@ func (g *Group) nextPoller() *poller {
 			return nil
 		}
 		p := &poller{group: g, sockets: sockets, watches: map[int32]*Watch{}}
-		p.calls = watchdog.New(g.patience, p.overdue)
+		p.calls = watchdog.New(g.limits.Call, p.overdue)
 		g.pollers[g.next] = p
 		g.start(p)
 	}
@@ -119,7 +127,7 @@ func (g *Group) Close() {
 type poller struct {
 	group   *Group
 	sockets *socketSet // of the resting connections, and of others until they are reported
-	ready   []int32    // sockets of this round that were not read yet; only the goroutine of the poller uses it
+	round   round      // only the goroutine of the poller uses it
 	// calls has a step for each call of read and of afterRound. Whoever ends the step decides where the poller continues.
 	calls *watchdog.Watchdog
 
@@ -131,18 +139,14 @@ type poller struct {
 // run is the goroutine of the poller, until a call keeps it or the group is closed.
 func (p *poller) run() {
 	for again, ok := false, true; ok; ok = p.beginRound(again) {
-		for reads := 1; len(p.ready) > 0; reads++ {
-			w := p.find(p.ready[0])
-			p.ready = p.ready[1:]
+		for fd, more := p.nextSocket(); more; fd, more = p.nextSocket() {
+			w := p.find(fd)
 			call := p.calls.Begin()
 			if w != nil && w.resume(call) {
 				w.read()
 			}
 			if !p.calls.End(call) {
 				return
-			}
-			if len(p.ready) == 0 && reads > 1 && reads < maxReady { // after a single socket, another one is unlikely
-				p.ready = p.sockets.readyNow() // what has arrived meanwhile joins the round
 			}
 		}
 		call := p.calls.Begin()
@@ -153,23 +157,6 @@ func (p *poller) run() {
 			return
 		}
 	}
-}
-
-// beginRound finds the sockets of the next round. It waits for one, unless atOnce is set. It returns false if the group is closed.
-func (p *poller) beginRound(atOnce bool) (ok bool) {
-	if atOnce {
-		p.ready, ok = p.sockets.readyNow(), true
-	} else {
-		p.ready, ok = p.sockets.wait()
-	}
-	if len(p.ready) == maxReady { // thousands may wait for their turn
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for _, w := range p.preferred {
-			p.ready = append(p.ready, w.fd)
-		}
-	}
-	return ok
 }
 
 // leave leaves the present goroutine to a call, and continues on another one. It does nothing if the call has ended.

@@ -16,6 +16,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// patient has limits that no test reaches.
+var patient = Limits{Round: time.Hour, Call: time.Hour}
+
 // fixture is a group with one poller. Its connections and rounds report to events.
 type fixture struct {
 	t      *testing.T
@@ -28,8 +31,9 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	events := make(chan string, 1000)
 	read := false // in this round
-	return fixtureOf(t, events, NewGroup(1, time.Hour, func() bool {
-		if read {
+	return fixtureOf(t, events, NewGroup(1, patient, func() bool {
+		// While a socket is being closed, epoll may report it in any number of rounds. They must not fill the channel.
+		if read && len(events) < cap(events)/2 {
 			events <- "round"
 		}
 		read = true // a poller begins with an empty round
@@ -176,7 +180,7 @@ func TestDetachedConnectionDelaysNoOther(t *testing.T) {
 func TestCallsThatWaitDelayNoOtherConnection(t *testing.T) {
 	events, release := make(chan string, 1000), make(chan struct{})
 	var roundWaits atomic.Bool
-	f := fixtureOf(t, events, NewGroup(1, time.Millisecond, func() bool {
+	f := fixtureOf(t, events, NewGroup(1, Limits{Round: time.Hour, Call: time.Millisecond}, func() bool {
 		if roundWaits.Swap(false) {
 			events <- "waits"
 			<-release
@@ -244,7 +248,7 @@ func TestEndIsReported(t *testing.T) {
 // Each poller reads its connection while the others are busy.
 func TestPollersRunAtOnce(t *testing.T) {
 	const pollers = 4
-	f, release := fixtureOf(t, make(chan string, 1000), NewGroup(pollers, time.Hour, func() bool { return false })), make(chan struct{})
+	f, release := fixtureOf(t, make(chan string, 1000), NewGroup(pollers, patient, func() bool { return false })), make(chan struct{})
 	defer close(release)
 	for range pollers {
 		f.connect(func(*Watch) { <-release }).send("a")
@@ -254,7 +258,7 @@ func TestPollersRunAtOnce(t *testing.T) {
 
 func TestRoundIsRepeatedWithoutData(t *testing.T) {
 	events, rounds := make(chan string, 1000), 0
-	f := fixtureOf(t, events, NewGroup(1, time.Hour, func() bool {
+	f := fixtureOf(t, events, NewGroup(1, patient, func() bool {
 		events <- "again"
 		rounds++
 		return rounds < 3
@@ -265,7 +269,7 @@ func TestRoundIsRepeatedWithoutData(t *testing.T) {
 
 func TestPreferredConnectionJoinsFullRound(t *testing.T) {
 	release := make(chan struct{})
-	f := fixtureOf(t, make(chan string, 1000), NewGroup(1, time.Hour, func() bool {
+	f := fixtureOf(t, make(chan string, 1000), NewGroup(1, patient, func() bool {
 		<-release
 		return false
 	}))
@@ -279,4 +283,26 @@ func TestPreferredConnectionJoinsFullRound(t *testing.T) {
 	peer.send("p")
 	close(release)
 	f.want(strings.Repeat("c ", maxReady) + "p")
+}
+
+// The time of each round is over after its first read.
+func TestLongRoundReadsPeersAndLeavesClients(t *testing.T) {
+	release := make(chan struct{})
+	events := make(chan string, 1000)
+	f := fixtureOf(t, events, NewGroup(1, Limits{Round: 0, Call: time.Hour}, func() bool {
+		<-release
+		events <- "|"
+		return false
+	}))
+	for _, data := range []string{"aa", "b", "c"} {
+		client := f.connect(nil)
+		client.send(data)
+		client.arrive()
+	}
+	peer := f.connect(func(w *Watch) { w.poller.preferred = nil }) // a second read of this fixture would block
+	peer.watch.Prefer()
+	close(release)
+	f.want("| a")
+	peer.send("p")
+	f.want("p | b | c | a |")
 }
