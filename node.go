@@ -311,6 +311,7 @@ func (c *Config) storageOptions(self id.Node) storage.Options {
 	return storage.Options{
 		Engine: engines.Canonical(c.StorageEngine), Dir: cmp.Or(c.StoragePath, filepath.Join("dynamo-data", string(self))), Node: self,
 		KeyFile: c.EncryptionKeyFile, CacheBytes: c.CacheBytes, MemoryBytes: c.MaxMemoryBytes, ScrubInterval: c.ScrubInterval,
+		ContinuedBytes: c.RecordCacheBytes / indexShare / 2, // an index needs at least twice the size of its record
 	}
 }
 

@@ -45,6 +45,9 @@ type Options struct {
 	// CacheBytes is the size of the block cache, for engines that have one. 0 means
 	// DefaultCacheBytes.
 	CacheBytes int64
+	// ContinuedBytes is the total size of the values that the caller keeps in memory to continue them (core.Write.Kept).
+	// The log of pebble makes space for them.
+	ContinuedBytes int64
 	// MemoryBytes is the memory limit of an engine that is not durable. 0 means no
 	// limit.
 	MemoryBytes int64

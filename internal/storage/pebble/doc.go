@@ -64,6 +64,9 @@
 //     the CPU time of writes. In BenchmarkCompression, with blocks of 16 KiB, a JSON
 //     document of 1 KiB needs 261 bytes with BalancedCompression, and a get that misses the cache 38 µs of CPU time.
 //     Snappy needs 437 bytes and 34 µs, and zstd at level 3 needs 267 bytes and 68 µs.
+//   - While the disk has ample space, compactions use FastestCompression in the last level too (compression.go). A small store
+//     rewrites that level all the time, and without cgo pebble builds a decoder of zstd for each block that it reads. Ingests
+//     always use BalancedCompression, because a copy can fill a disk without any compaction.
 //   - The log is synced without pauses. With a WALMinSyncInterval of 500 µs, a put of a single
 //     caller takes 1,560 µs instead of 405, and many callers gain nothing clear.
 //   - While requests are slow, one compaction runs at a time. Without any, level 0 would grow until

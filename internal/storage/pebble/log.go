@@ -18,7 +18,9 @@ const (
 	// replays up to two segments.
 	segmentCacheShare = 8
 	maxSegmentBytes   = 32 << 20
-	// It takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes. A start may need the space of four
+	// maxContinuedBytes limits its further space for large keys, so that four segments fit below the default of room-full-bytes.
+	maxContinuedBytes = 256 << 20
+	// With that space it takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes. A start may need the space of four
 	// more segments, even on a disk that counts as full.
 	segmentDiskShare = 256
 	minSegmentBytes  = 4 << 20
@@ -30,10 +32,24 @@ const (
 // segmentBytes returns the size of a segment of the log.
 func (o Options) segmentBytes() int {
 	size := min(max(uint64(o.CacheBytes)/segmentCacheShare, memTableBytes), maxSegmentBytes)
-	if disk, err := o.FS.GetDiskUsage(o.Folder); err == nil {
-		size = min(size, max(disk.TotalBytes/segmentDiskShare, minSegmentBytes))
+	return int(cmp.Or(o.MemTableBytes, min(size, o.segmentDiskBytes())))
+}
+
+// continuedBytes returns the further space that a segment has for large keys.
+func (o Options) continuedBytes() int {
+	segment := o.segmentBytes()
+	wanted := segment + int(min(o.ContinuedBytes, maxContinuedBytes))
+	allowed := int(min(uint64(wanted), o.segmentDiskBytes()))
+	return max(0, allowed-segment)
+}
+
+// segmentDiskBytes returns the disk space that a segment may take.
+func (o Options) segmentDiskBytes() uint64 {
+	disk, err := o.FS.GetDiskUsage(o.Folder)
+	if err != nil {
+		return maxSegmentBytes
 	}
-	return int(cmp.Or(o.MemTableBytes, size))
+	return max(disk.TotalBytes/segmentDiskShare, minSegmentBytes)
 }
 
 // openLog replays what an earlier start has left in the log, and returns an empty log. After an error the engine has failed.
@@ -44,7 +60,8 @@ func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache)
 	}
 	size := o.segmentBytes()
 	return writeback.New(writeback.Options{
-		Disk: e.disk, Folder: o.Folder, Marks: e.marks, First: first, SegmentBytes: size, WriteBack: e.writeBack,
+		Disk: e.disk, Folder: o.Folder, Marks: e.marks, First: first, WriteBack: e.writeBack,
+		SegmentBytes: size, ContinuedBytes: o.continuedBytes(),
 		Prepare: func() error {
 			e.releaseCache = cache.Reserve(size) // as pebble does for a memtable
 			return cmp.Or(e.endDirectCommits(), o.MarkLogged())
@@ -89,7 +106,9 @@ func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
 	if err != nil {
 		return err
 	}
-	if !hasSpaceInLevel0(e.db.Metrics()) { // pebble limits that level only for its own commits
+	metrics := e.db.Metrics()
+	e.compression.update(metrics.DiskSpaceUsage()) // for the compactions that this write-back causes
+	if !hasSpaceInLevel0(metrics) {                // pebble limits that level only for its own commits
 		e.countLogStalls(storage.StallTables)
 		g.await(g.closing, hasSpaceInLevel0)
 	}

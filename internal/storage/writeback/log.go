@@ -16,7 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
-// Options configure a Log. All are required.
+// Options configure a Log. All but ContinuedBytes are required.
 type Options struct {
 	Disk   *vfs.FailStop
 	Folder string
@@ -25,6 +25,8 @@ type Options struct {
 	First uint32
 	// SegmentBytes limits the size of a segment, and the memory of its table. A larger batch gets a segment of its own.
 	SegmentBytes int
+	// ContinuedBytes is further space in each segment, for the beginnings of continued values (core.Write.Kept).
+	ContinuedBytes int
 	// Prepare is called before the log creates its first file. It must make all earlier commits of the engine durable.
 	Prepare func() error
 	// WriteBack makes sorted writes durable in the engine, in one atomic step. There is at least one.
@@ -51,10 +53,11 @@ type Log struct {
 // segment is a part of the log, with the table of its writes.
 type segment struct {
 	table
-	end     logframe.Position
-	salt    logframe.Salt
-	bytes   int           // counts against Options.SegmentBytes
-	retired chan struct{} // is closed when the write-back has ended or failed
+	end       logframe.Position
+	salt      logframe.Salt
+	bytes     int           // counts against Options.SegmentBytes
+	continued int           // bytes that count against Options.ContinuedBytes
+	retired   chan struct{} // is closed when the write-back has ended or failed
 }
 
 // New returns an empty log. It writes nothing before the first commit.
@@ -128,6 +131,7 @@ func (l *Log) append(batch []core.Write, size int) error {
 	if err := l.flusher.WaitForSpace(size, l.makeSpace); err != nil {
 		return err
 	}
+	beginnings := 0 // bytes of continued values that the segment lacked
 	for i := range batch {
 		w := &batch[i]
 		previous := l.active.add(w)
@@ -138,17 +142,26 @@ func (l *Log) append(batch []core.Write, size int) error {
 		case w.Kept > 0 && w.Kept == len(previous) && &w.Value[0] == &previous[0]:
 			logged.Kind, logged.Value = logframe.KindAppend, w.Value[w.Kept:]
 		default:
-			size += w.Kept
+			beginnings += w.Kept
 		}
 		l.frame = append(l.frame, logged)
 	}
-	g := &l.flusher.Add(size).Content
+	g := &l.flusher.Add(size + beginnings).Content
 	g.Append(l.frame)
 	l.active.end.Off = g.End()
-	l.active.bytes += size
+	l.count(size, beginnings)
 	clear(l.frame)
 	l.frame = l.frame[:0]
 	return nil
+}
+
+// count adds a batch to the size of the active segment.
+func (l *Log) count(size, beginnings int) {
+	// Each large key that is in use enters each segment once as a whole. If these copies filled the segment, the next one would
+	// need them again, and almost every change would write its whole key. So they have space of their own.
+	inOwnSpace := min(beginnings, l.o.ContinuedBytes-l.active.continued)
+	l.active.continued += inOwnSpace
+	l.active.bytes += size + beginnings - inOwnSpace
 }
 
 // makeSpace reports whether size more bytes fit into the active segment. It begins the next segment if that helps.
@@ -248,7 +261,7 @@ func (l *Log) AddStats(stats *storage.Stats) {
 	files := l.writer.fileBytes[0].Load() + l.writer.fileBytes[1].Load()
 	stats.DiskBytes += files
 	stats.LogBytes += min(files, int64(l.active.end.Off)+int64(l.sealed.end.Off))
-	stats.MemoryBytes += int64(l.active.bytes + l.sealed.bytes + l.flusher.Buffered())
+	stats.MemoryBytes += int64(l.active.bytes + l.active.continued + l.sealed.bytes + l.sealed.continued + l.flusher.Buffered())
 	stats.Flushes += l.writeBacks
 }
 

@@ -179,3 +179,34 @@ func TestContinuedValue(t *testing.T) {
 		})
 	}
 }
+
+// Eight large values are twice the size of a segment, and each is continued five times.
+func TestContinuedValuesHaveTheirOwnSpace(t *testing.T) {
+	const keys, beginning = 8, segmentBytes / 4
+	for name, c := range map[string]struct {
+		space      int
+		oneSegment bool
+	}{
+		"enough space":     {keys * beginning, true},
+		"too little space": {beginning, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStore(t)
+			l := s.open(func(o *Options) { o.ContinuedBytes = c.space })
+			value := []byte(strings.Repeat("x", beginning) + "12345")
+			want := pairs{}
+			for kept := beginning; kept < len(value); kept++ {
+				for key := range byte(keys) {
+					w := core.Write{Key: []byte{key}, Value: value[:kept+1], Kept: kept}
+					l.commit(core.Sync, w)
+					want = want.with(w)
+				}
+			}
+			s.mustRecover(want)
+			l.stop()
+			if oneSegment := l.writeBacks == 0; oneSegment != c.oneSegment {
+				t.Errorf("%d segments were written back", l.writeBacks)
+			}
+		})
+	}
+}

@@ -45,7 +45,7 @@ func (w *writer) write(g *groupcommit.Group[logframe.Group]) {
 // open opens the file of a segment. It reuses that of an earlier segment, unless a large batch has made it too large.
 func (w *writer) open(segment uint32) (err error) {
 	d, size := w.log.folder(), &w.fileBytes[segment%segmentFiles]
-	if n := size.Load(); n > 0 && n <= int64(w.log.o.SegmentBytes) {
+	if n := size.Load(); n > 0 && n <= w.fullBytes() {
 		w.file, err = d.FS.OpenReadWrite(d.join(fileOf(segment)), "")
 		return err
 	}
@@ -61,14 +61,21 @@ func (w *writer) open(segment uint32) (err error) {
 // grow writes zeros behind a group that extends the file. The next syncs then need no change of the file system's metadata, which
 // costs more than their data.
 func (w *writer) grow(end logframe.Position) {
-	size, from, full := &w.fileBytes[end.Segment%segmentFiles], int64(end.Off), int64(w.log.o.SegmentBytes)
+	size := &w.fileBytes[end.Segment%segmentFiles]
+	from := int64(end.Off)
 	if from <= size.Load() {
 		return
 	}
-	zeros := make([]byte, max(0, min(full/growthSteps, full-from)))
+	step := int64(w.log.o.SegmentBytes) / growthSteps
+	zeros := make([]byte, max(0, min(step, w.fullBytes()-from)))
 	_, err := w.file.WriteAt(zeros, from)
 	w.log.check(err)
 	size.Store(from + int64(len(zeros)))
+}
+
+// fullBytes returns the size of a segment that uses all its space.
+func (w *writer) fullBytes() int64 {
+	return int64(w.log.o.SegmentBytes + w.log.o.ContinuedBytes)
 }
 
 func (w *writer) close() {
