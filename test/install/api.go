@@ -32,7 +32,7 @@ func LoadAPI(ctx context.Context, folder string) (*API, error) {
 	loaded, err := packages.Load(&packages.Config{
 		Context: ctx, Dir: folder, Mode: packages.NeedName | packages.NeedTypes,
 		Env: append(os.Environ(), "CGO_ENABLED=0"), // as in releases, to share their build cache
-	}, modulePath, modulePath+"/client", modulePath+"/store/...", modulePath+"/api/...")
+	}, modulePath, modulePath+"/client", modulePath+"/store/...", modulePath+"/api/...", modulePath+"/dynamotest/...")
 	if err != nil {
 		return nil, err
 	}
