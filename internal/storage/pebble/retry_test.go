@@ -37,6 +37,7 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 	disk, table := twoLayers(t)
 	flip(t, disk.FS(), table, damage...)
 	var accesses atomic.Int64
+	var closing atomic.Bool // from then on, pebble may try again without pauses
 	opened := make(chan struct{})
 	o := options(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
 		if op.Path != table {
@@ -45,7 +46,7 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 		if op.Kind == errorfs.OpOpen {
 			<-opened // after an earlier failure, Open would close the engine
 		}
-		if accesses.Add(1) > mostAccesses {
+		if accesses.Add(1) > mostAccesses && !closing.Load() {
 			time.Sleep(wait) // virtual time does not pass during a busy loop
 		}
 		if slices.Contains(failing, op.Kind) {
@@ -65,6 +66,7 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 	if n := accesses.Load(); n > mostAccesses {
 		t.Errorf("pebble has accessed the table more than %d times in %v", mostAccesses, wait)
 	}
+	closing.Store(true)
 	began := time.Now()
 	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("the engine ends with %v, want ErrFailed", err)
