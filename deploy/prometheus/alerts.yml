@@ -480,8 +480,8 @@ groups:
           runbook_url: docs/runbook.md#dynamousersfile
       - alert: DynamoRedisRefused
         expr: >-
-          count by (job, command, reason, helps) (increase(dynamo_redis_refused_total[1h]) > 0
-          or dynamo_redis_refused_total > 0 unless dynamo_redis_refused_total == dynamo_redis_refused_total offset 1h)
+          count by (job, command, reason, helps) (increase(dynamo_redis_refused_total{reason!="inspection"}[1h]) > 0
+          or dynamo_redis_refused_total{reason!="inspection"} > 0 unless dynamo_redis_refused_total == dynamo_redis_refused_total offset 1h)
         for: 0m
         labels: {severity: warning}
         annotations:

@@ -348,6 +348,7 @@ tests:
     input_series:
       - {series: 'dynamo_redis_refused_total{instance="n1",command="FLUSHDB",reason="flush",helps="database"}', values: "_x70 1x90 2x10"}
       - {series: 'dynamo_redis_refused_total{instance="n2",command="other",reason="no_command",helps="nothing"}', values: "0x170"}
+      - {series: 'dynamo_redis_refused_total{instance="n2",command="LATENCY",reason="inspection",helps="nothing"}', values: "_x30 1+1x140"}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 60m, exp_samples: []}
       - {expr: 'count by (command) (ALERTS{alertname="DynamoRedisRefused"})', eval_time: 72m, exp_samples: [{labels: '{command="FLUSHDB"}', value: 1}]}

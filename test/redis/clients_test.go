@@ -71,6 +71,30 @@ func TestRedisCLI(t *testing.T) {
 	}
 }
 
+func TestRedisCLIFindsLargeKeys(t *testing.T) {
+	_, port, err := net.SplitHostPort(startCluster(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	modes := []string{"--bigkeys", "--memkeys"}
+	help, _ := exec.CommandContext(t.Context(), "redis-cli", "--help").CombinedOutput() // some releases exit with 1
+	if strings.Contains(string(help), "--keystats") {
+		modes = append(modes, "--keystats")
+	}
+	for _, database := range []string{"0", "1"} {
+		cli := func(args ...string) string {
+			return run(t, exec.CommandContext(t.Context(), "redis-cli", append([]string{"-p", port, "-n", database}, args...)...))
+		}
+		cli("set", "photo", strings.Repeat("x", 5000))
+		cli("hset", "profile", "name", "Ann")
+		for _, mode := range modes {
+			if got := cli(mode); !strings.Contains(got, "photo") || !strings.Contains(got, "profile") || strings.Contains(got, "Warning") {
+				t.Errorf("redis-cli -n %s %s prints %s", database, mode, got)
+			}
+		}
+	}
+}
+
 func TestRedisBenchmark(t *testing.T) {
 	_, port, err := net.SplitHostPort(startCluster(t))
 	if err != nil {

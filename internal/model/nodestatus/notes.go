@@ -13,6 +13,8 @@ import (
 type Note struct {
 	Text   string `json:"text"`   // a command in it stands in single quotes
 	Urgent bool   `json:"urgent"` // an operator must act; other notes usually end by themselves
+	// Topic is the same in notes that the console folds into one. The only topic is redis_refusals.
+	Topic string `json:"topic,omitempty"`
 }
 
 // noteList collects notes.

@@ -8,6 +8,11 @@ import (
 )
 
 const (
+	// RefusalsTopic is the topic of the notes about refusals.
+	RefusalsTopic = "redis_refusals"
+	// InspectionReason is the reason for commands that only inspect a server. They raise no alert.
+	InspectionReason = "inspection"
+
 	// maxRefusals limits the entries of a status. One node has fewer.
 	maxRefusals = 128
 	// maxRefusalNotes keeps the other notes in sight.
@@ -44,14 +49,29 @@ func MergeRefusals(all []RedisRefusal) (merged []RedisRefusal) {
 	return merged
 }
 
+// isUrgent reports whether the alert for the refusal fires.
+func (r *RedisRefusal) isUrgent(now time.Time) bool {
+	return r.Reason != InspectionReason && now.Sub(r.Last) <= refusalUrgentFor
+}
+
 // addRedisRefusals adds notes about the latest refusals.
 func (n *noteList) addRedisRefusals(all []RedisRefusal, now time.Time) {
-	recent := slices.DeleteFunc(slices.Clone(all), func(r RedisRefusal) bool { return now.Sub(r.Last) > refusalShownFor })
-	shown := min(len(recent), maxRefusalNotes)
-	for _, r := range recent[:shown] {
+	var urgent, others []Note
+	for _, r := range all {
 		text := fmt.Sprintf("the Redis command %s was refused %s, last at %s for %s in database %d: %s",
 			r.Command, plural(r.Count, "time"), r.Last.Format(time.RFC3339), r.Client, r.Database, r.Advice)
-		*n = append(*n, Note{Text: text, Urgent: now.Sub(r.Last) <= refusalUrgentFor})
+		switch {
+		case r.isUrgent(now):
+			urgent = append(urgent, Note{Text: text, Urgent: true, Topic: RefusalsTopic})
+		case now.Sub(r.Last) <= refusalShownFor:
+			others = append(others, Note{Text: text, Topic: RefusalsTopic})
+		}
 	}
-	n.when(len(recent) > shown, "'dynamo status --json' shows %s", plural(len(recent)-shown, "more refused Redis command"))
+	// The urgent notes come first, so that the commands of a monitoring tool cannot hide those of an application.
+	notes := slices.Concat(urgent, others)
+	if hidden := len(notes) - maxRefusalNotes; hidden > 0 {
+		text := "'dynamo status --json' shows " + plural(hidden, "more refused Redis command")
+		notes = append(notes[:maxRefusalNotes], Note{Text: text, Topic: RefusalsTopic})
+	}
+	*n = append(*n, notes...)
 }

@@ -190,9 +190,9 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 	case c.FromScript():
 		return k.judgeInScript(c, t)
 	case cmd == nil, cmd.flags&refused != 0, c.name == "flushdb" && !canFlush(t.Database):
-		return c.name, k.catalogue.whyRefused(c.name)
+		return c.name, k.catalogue.whyRefused(c.name, c.Args)
 	case sub != "":
-		return sub, refusal.NoCommand
+		return sub, k.catalogue.whyRefused(sub, c.Args)
 	case c.name == "set" && !hasConditions && hasCondition(c.Args[3:]):
 		return c.name, refusal.NeedsConditions
 	case (c.name == "subscribe" || c.name == "psubscribe") && slices.ContainsFunc(c.Args[1:], isNotification):

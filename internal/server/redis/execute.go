@@ -105,7 +105,7 @@ func (cmd *command) keysIn(args [][]byte) iter.Seq[[]byte] {
 		case cmd.flags&countsKeys != 0:
 			n, _ := countKeys(args)
 			first, last, step = 3, 2+n, 1
-		case first == 0:
+		case first == 0, first >= len(args): // MEMORY has a key only in some forms
 			return
 		case last < 0:
 			last += len(args)

@@ -21,8 +21,14 @@ func infoCommands() []command {
 		{"role", 1, 0, 0, 0, 0, role, "master, because every node accepts writes"},
 		{"time", 1, queues, 0, 0, 0, tell, "the time of the node"},
 		{"cluster", -2, 0, 0, 0, 0, cluster, "not supported: any node serves any key"},
+		{"readonly", 1, quick, 0, 0, 0, ignore, "OK, because any node serves reads"},
+		{"readwrite", 1, quick, 0, 0, 0, ignore, "OK, because any node serves writes"},
+		{"memory", -2, reads, 2, 2, 1, memoryUsage, "only USAGE: the bytes of a key in one replica"},
 	}
 }
+
+// ignore leaves the reply OK.
+func ignore(*call, [][]byte) {}
 
 // tell replies with the time in seconds and microseconds.
 func tell(c *call, args [][]byte) {

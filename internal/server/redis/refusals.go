@@ -47,8 +47,9 @@ func refusedCommands() []command {
 		{"the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds", "flushall"},
 		{"database 0 has the ordinary keys of all interfaces; " + useFlushable, "flushdb"},
 		{"keys cannot change their database; write the new key, and then delete the old one", "swapdb move"},
-		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf readonly readwrite asking shutdown"},
-		{"this database does not offer it", "sort sort_ro lcs monitor debug latency slowlog module object memory waitaof lolwut"},
+		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf asking shutdown"},
+		{"use dynamo top to find busy keys and slow requests, and dynamo keys --sizes to find large keys", "monitor latency object"},
+		{"this database does not offer it", "sort sort_ro lcs debug slowlog module waitaof lolwut"},
 	} {
 		all = append(all, refuseAll(group.why, group.names)...)
 	}

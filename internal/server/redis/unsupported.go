@@ -35,9 +35,11 @@ func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*co
 	return k.ordinary
 }
 
-// whyRefused returns the reason for a command that some table refuses or lacks.
-func (k *catalogue) whyRefused(name string) refusal.Reason {
+// whyRefused returns the reason for a command that some table refuses or lacks, or for an entry of refusedSubcommands.
+func (k *catalogue) whyRefused(name string, args [][]byte) refusal.Reason {
 	switch {
+	case onlyInspects(name, args):
+		return refusal.Inspection
 	case k.guarded[name] == nil, k.guarded[name].flags&refused != 0:
 		return refusal.NoCommand
 	case name == "flushdb":
@@ -46,6 +48,28 @@ func (k *catalogue) whyRefused(name string) refusal.Reason {
 		return refusal.NeedsGuarded
 	}
 	return refusal.NeedsConditions
+}
+
+// onlyInspects reports whether a refused command only asks about the server. Operators and their tools send such commands, so
+// the refusal is no sign of a broken application. name may be an entry of refusedSubcommands.
+func onlyInspects(name string, args [][]byte) bool {
+	name, _, _ = strings.Cut(name, " ")
+	hasSubcommand := func(names ...string) bool { return len(args) > 1 && slices.Contains(names, lowerName(args[1])) }
+	switch name {
+	case "monitor", "latency", "object", "memory", "lastsave", "lolwut", "command", "hotkeys", "commandlog", "xinfo", "ft._list":
+		return true
+	case "debug":
+		return hasSubcommand("object", "sdslen", "digest", "digest-value", "htstats", "help")
+	case "module", "function":
+		return hasSubcommand("list", "stats", "help")
+	case "acl":
+		return hasSubcommand("cat", "dryrun", "getuser", "list", "log", "users")
+	case "client":
+		return hasSubcommand("trackinginfo", "getredir")
+	case "pubsub": // not NUMSUB, with which socket.io counts its servers
+		return hasSubcommand("channels", "shardchannels", "numpat", "help")
+	}
+	return false
 }
 
 // whyNotQueued returns the reason for a command that some table does not allow in a transaction.
@@ -58,7 +82,7 @@ func (k *catalogue) whyNotQueued(name string) refusal.Reason {
 
 // The commands of later releases of Redis, and the prefixes of the commands of common modules.
 const (
-	laterCommands  = "delex delifeq digest hgetdel hgetex hsetex msetex"
+	laterCommands  = "commandlog delex delifeq digest hgetdel hgetex hotkeys hsetex msetex"
 	modulePrefixes = "bf cf cl cms ft json tdigest topk ts"
 )
 
@@ -81,13 +105,14 @@ func refusedSubcommands() []string {
 		"client kill", "client pause", "client unpause", "client unblock", "client tracking", "client trackinginfo", "client caching", "client getredir",
 		"config set", "config rewrite", "config resetstat", "script kill", "script debug", "command getkeysandflags",
 		"acl cat", "acl deluser", "acl dryrun", "acl genpass", "acl getuser", "acl list", "acl load", "acl log", "acl save", "acl setuser", "acl users",
+		"memory doctor", "memory malloc-stats", "memory purge", "memory stats",
 	}
 }
 
 // refusedSubcommand returns the entry of refusedSubcommands for the arguments of a command, or nothing.
 func refusedSubcommand(name string, args [][]byte) string {
 	switch name {
-	case "client", "config", "script", "command", "acl":
+	case "client", "config", "script", "command", "acl", "memory":
 		if len(args) > 1 && slices.Contains(refusedSubcommands(), name+" "+lowerName(args[1])) {
 			return name + " " + lowerName(args[1])
 		}
@@ -122,12 +147,12 @@ func (c *call) countIfMissing(args [][]byte) {
 	case t.in.stranger:
 	case c.command == nil, c.command.flags&refused != 0:
 		name := lowerName(args[0])
-		c.countRefusal(name, t.server.catalogue.whyRefused(name))
+		c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
 	case hasTooLongScript(c.command.name, args):
 		c.countRefusal(c.command.name, refusal.Limit)
 	case c.keys == 0:
 		if name := refusedSubcommand(c.command.name, args); name != "" {
-			c.countRefusal(name, refusal.NoCommand)
+			c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
 		}
 	}
 }

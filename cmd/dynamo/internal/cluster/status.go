@@ -123,6 +123,8 @@ func (st *status) text(coloured bool) string {
 		colour := cli.Yellow
 		if note.Urgent {
 			colour = cli.Red
+		} else if note.Topic == nodestatus.RefusalsTopic { // it needs no attention
+			colour = ""
 		}
 		b.Paint(colour, note.Text)
 	}

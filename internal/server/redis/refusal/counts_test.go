@@ -43,6 +43,24 @@ func TestNotesFade(t *testing.T) {
 	}
 }
 
+func TestInspectionsAreNotUrgentAndHideNothing(t *testing.T) {
+	var c Counts
+	c.Add(time.Unix(0, 0), Kind{"LPUSH", NoCommand}, 0, "application")
+	for i := range 10 {
+		c.Add(time.Unix(1, 0), Kind{fmt.Sprint("C", i), Inspection}, 0, "tool")
+	}
+	status := nodestatus.Status{Serving: true, RedisRefusals: c.List()}
+	notes := status.Notes(time.Unix(2, 0))
+	if len(notes) != 9 || !strings.Contains(notes[0].Text, "LPUSH") {
+		t.Fatalf("the notes are %v", notes)
+	}
+	for i, note := range notes {
+		if note.Urgent != (i == 0) || note.Topic != nodestatus.RefusalsTopic {
+			t.Errorf("note %d is %+v", i, note)
+		}
+	}
+}
+
 func TestManualHasEachReason(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/redis.md")
 	if err != nil {

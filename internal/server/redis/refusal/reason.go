@@ -1,5 +1,7 @@
 package refusal
 
+import "github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+
 // Reason says why a command is refused. The zero Reason means that it is not.
 type Reason uint8
 
@@ -17,6 +19,7 @@ const (
 	Notifications
 	Limit
 	Upgrade
+	Inspection
 	reasons
 )
 
@@ -42,6 +45,7 @@ func (r Reason) Info() Info {
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
 		Limit:           {"limit", "nothing", "the command exceeds a limit of size, time or number of keys" + noHelp},
 		Upgrade:         {"upgrade", "upgrade", "a member may run a release that lacks this; upgrade all nodes"},
+		Inspection:      {nodestatus.InspectionReason, "nothing", "the command only inspects a server; use 'dynamo top' or 'dynamo keys --sizes'"},
 	}[r]
 }
 
