@@ -31,6 +31,7 @@ var needs = func() map[string]Need {
 		"PUT /v1/kv/":    of(core.OpPut),
 		"DELETE /v1/kv/": of(core.OpDelete),
 		"GET /v1/keys":   of(core.OpList),
+		"GET /v1/sizes":  of(core.OpList),
 
 		"GET /v1/counters/":    of(core.OpGetFields),
 		"POST /v1/counters/":   of(core.OpUpdate),

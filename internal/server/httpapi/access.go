@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/sizes"
 )
 
 // certificateKey is the context key for the name in a client certificate.
@@ -102,7 +103,7 @@ func keysIn(r *http.Request, pattern string) (keys string, err error) {
 		return key.String(), err
 	case backup.Path, backup.RestorePath:
 		return transferPrefix(r)
-	case keysPath, guardedPath, collectionsPath:
+	case keysPath, guardedPath, collectionsPath, sizes.Path:
 		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
 		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {
 			if name == "prefix" {

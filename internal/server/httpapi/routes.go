@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/openapi"
+	"github.com/dynamo-kv/dynamo/internal/server/sizes"
 )
 
 const (
@@ -54,6 +55,7 @@ func (s *Server) newRoutes() map[string]route {
 			method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.update(w, r, typ) }},
 			method{http.MethodDelete, s.withoutBody(core.OpDelete, overwriteWithoutContext)})
 	}
+	routes[sizes.Path] = read(s.sizes)
 	routes[collectionsPath] = read(s.collections)
 	routes[collectionPrefix] = read(s.countRows, method{http.MethodDelete, s.deleteRows})
 	if s.Console != nil {

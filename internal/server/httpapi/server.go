@@ -98,7 +98,7 @@ type Server struct {
 	running *semaphore.Weighted
 	stopped atomic.Bool
 
-	progressAsks, overviews *semaphore.Weighted
+	progressAsks, overviews, sizeReports *semaphore.Weighted
 
 	codec               *backup.Codec
 	transfers, restores *semaphore.Weighted // see maxTransfers
@@ -129,7 +129,7 @@ func New(o Options) *Server {
 		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
-		running: semaphore.NewWeighted(math.MaxInt64), overviews: semaphore.NewWeighted(maxOverviews),
+		running: semaphore.NewWeighted(math.MaxInt64), overviews: semaphore.NewWeighted(maxOverviews), sizeReports: semaphore.NewWeighted(maxSizeReports),
 	}
 	s.routes = s.newRoutes()
 	others := slices.Sorted(maps.Keys(o.Others))
@@ -142,7 +142,7 @@ func New(o Options) *Server {
 		others = append(others, overviewPath, rightsPrefix+"{key}")
 	}
 	s.paths = strings.Join(append(others, "/v1/counters/{key}, /v1/sets/{key}, /v1/maps/{key}, /v1/guarded/{key}, /v1/ttl/{key}, /v1/explain/{key}, "+
-		"/v1/rows/{collection}, /v1/range/{collection}, /v1/watch/{collection}, /v1/collections/{collection}, /v1/collections, /v1/keys, /v1/guarded, /v1/batch, /v1/backup, /v1/restore, /v1/status, /v1/layout, /v1/layout/fallbacks, /v1/layout/cancel, /v1/layout/accept-loss, /v1/leave, /v1/remove, /v1/replace, /v1/may-stop, /v1/openapi.json and /health"), ", ")
+		"/v1/rows/{collection}, /v1/range/{collection}, /v1/watch/{collection}, /v1/collections/{collection}, /v1/collections, /v1/keys, /v1/sizes, /v1/guarded, /v1/batch, /v1/backup, /v1/restore, /v1/status, /v1/layout, /v1/layout/fallbacks, /v1/layout/cancel, /v1/layout/accept-loss, /v1/leave, /v1/remove, /v1/replace, /v1/may-stop, /v1/openapi.json and /health"), ", ")
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,

@@ -132,6 +132,30 @@ paths:
         200: {description: A page of keys., json: KeyPage}
         507: StorageFull
 
+  /v1/sizes:
+    get:
+      operationId: getSizes
+      tags: [values]
+      summary: Measure the keys by prefix
+      description: >
+        Estimates the keys and bytes of each prefix from a sample, guarded keys and rows included. The default `timeout` is `10s`.
+      parameters:
+        - prefix
+        - {name: limit, in: query, description: 'The most prefixes and keys in the answer: 20 by default, and never more than 1,000.', schema: {type: integer, minimum: 1}}
+        - name: all
+          in: query
+          description: >
+            Counts every key of a part of the ring. Repeat the request with the `cursor` of each page until one has none, and add
+            the pages up. `timeout` is then for each read of the node, and `30s` by default.
+          schema: {type: boolean}
+        - cursor
+        - r
+        - quorum
+        - timeout
+      responses:
+        <<: *clusterErrors
+        200: {description: The sizes., json: Sizes}
+
   /v1/collections:
     get:
       operationId: listCollections
@@ -1057,3 +1081,7 @@ components:
     Overview: {go: overview.Overview}
     OverviewNode: {go: overview.Node}
     Rights: {go: httpapi.rightsJSON}
+    Sizes: {go: sizes.Report}
+    SizeUsage: {go: sizes.Usage}
+    PrefixSize: {go: sizes.Prefix}
+    KeySize: {go: sizes.Key}

@@ -28,6 +28,8 @@ type keyList struct {
 	cursor string // of the first page that is not printed yet; empty: the beginning
 	count  bool
 	values bool
+	sizes  bool
+	all    bool // with sizes: no sample
 	// deletes means that dynamo delete --prefix lists the keys, and deletes them instead of printing them.
 	deletes bool
 	found   int     // keys so far
@@ -40,7 +42,7 @@ func newKeys() *cobra.Command {
 	var k keyList
 	cmd := &cobra.Command{
 		Use:   "keys [PREFIX]",
-		Short: "List or count the keys",
+		Short: "List or count the keys, or show their sizes",
 		Long: `Print the keys that begin with PREFIX, or all keys, one on each line and in no
 order. Keys that are written or deleted meanwhile may or may not be listed.
 
@@ -54,37 +56,57 @@ of more than 2 MiB is left out, and so is that of a guarded set or map. The type
 is then followed by "(omitted)".
 
 If the list is interrupted, the exit code is not 0, and the message says how to
-go on. Nodes give priority to other requests, so a list may take a while.`,
+go on. Nodes give priority to other requests, so a list may take a while.
+
+--sizes shows what uses the disk space: the bytes and keys of each prefix, the
+share of these bytes without a TTL, and the largest keys that it has seen. It
+includes guarded keys and rows. It reads a sample, which takes at most 10 s
+unless you set --timeout. With a PREFIX, it divides that prefix further.`,
 		Example: `  dynamo keys cart/
   dynamo keys cart/ --values
   dynamo keys --count
   dynamo keys --guarded --db 2
+  dynamo keys --sizes
+  dynamo keys --sizes --prefix cache: --all
   dynamo keys --json | jq -r '.key // (.key_base64 | @base64d)'`,
 		Args: cli.Arguments(0, 1),
 	}
-	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}; --values adds "type", and "values", "members" or "fields"`)
+	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}; --values adds "type", and "values", "members" or "fields"; with --sizes one object`)
 	k.registerGuarded(cmd)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
-	cmd.Flags().IntVar(&k.limit, "limit", 0, "most keys to print (default: all)")
+	cmd.Flags().IntVar(&k.limit, "limit", 0, "most keys to print (default: all; with --sizes, 20 prefixes and 20 keys)")
 	cmd.Flags().StringVar(&k.cursor, "cursor", "", "where to go on, from the message of an earlier list with the same prefix")
 	cmd.Flags().BoolVar(&k.count, "count", false, "print only the number of keys")
 	cmd.Flags().BoolVar(&k.values, "values", false, "also print the type and the content of each key")
 	cmd.Flags().Bool("latest", false, "with --values: of several siblings, print only the latest one")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch {
-		case k.limit < 0 || k.limit == 0 && cmd.Flags().Changed("limit"):
-			return cli.Usagef(cmd, "limit is %d; it must be at least 1", k.limit)
-		case k.limit > 0 && k.count:
-			return cli.Usagef(cmd, "--limit and --count exclude each other")
-		case k.values && k.count:
-			return cli.Usagef(cmd, "--values and --count exclude each other")
-		}
-		if len(args) > 0 {
-			k.prefix = args[0]
-		}
-		return k.run(cmd)
-	}
+	cmd.Flags().StringVar(&k.prefix, "prefix", "", "the same as the argument PREFIX")
+	cmd.Flags().BoolVar(&k.sizes, "sizes", false, "print the keys and bytes of each prefix, and the largest keys, from a sample")
+	cmd.Flags().BoolVar(&k.all, "all", false, "with --sizes: read all keys, as background work")
+	cmd.RunE = k.runKeys
 	return cmd
+}
+
+// runKeys checks the arguments of dynamo keys, and runs it.
+func (k *keyList) runKeys(cmd *cobra.Command, args []string) error {
+	switch {
+	case k.limit < 0 || k.limit == 0 && cmd.Flags().Changed("limit"):
+		return cli.Usagef(cmd, "limit is %d; it must be at least 1", k.limit)
+	case k.limit > 0 && k.count:
+		return cli.Usagef(cmd, "--limit and --count exclude each other")
+	case k.values && k.count:
+		return cli.Usagef(cmd, "--values and --count exclude each other")
+	case k.all && !k.sizes:
+		return cli.Usagef(cmd, "--all needs --sizes")
+	case len(args) > 0 && cmd.Flags().Changed("prefix"):
+		return cli.Usagef(cmd, "there are two prefixes; use either the argument or --prefix")
+	}
+	if len(args) > 0 {
+		k.prefix = args[0]
+	}
+	if k.sizes {
+		return k.runSizes(cmd)
+	}
+	return k.run(cmd)
 }
 
 // keysPage is the answer of /v1/keys.

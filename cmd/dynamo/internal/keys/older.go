@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/server/sizes"
 )
 
 // do sends a request like remote.Node.Do. If the node is too old for it, the error says so, because the node itself
@@ -34,7 +35,7 @@ func missingFeature(r *nodehttp.Request, f nodehttp.Failure) string {
 		return map[string]string{
 			nodehttp.GuardedPath: "guarded keys", nodehttp.GuardedKeysPath: "guarded keys",
 			countersPath: "counters", setsPath: "sets", mapsPath: "maps", ttlPath: "'dynamo ttl'", rowsPath: "rows", watchPath: "rows",
-			collectionsPath: "lists of collections", collectionPath: "counts and deletes of collections",
+			collectionsPath: "lists of collections", collectionPath: "counts and deletes of collections", sizes.Path: "--sizes",
 		}[r.Path]
 	case strings.HasPrefix(f.Message, `the query parameter "row" is unknown`):
 		return "rows"
