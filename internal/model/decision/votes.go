@@ -3,8 +3,6 @@ package decision
 import (
 	"cmp"
 	"slices"
-
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // Ballot names a proposal. Of two proposals the one with the higher ballot wins.
@@ -104,7 +102,9 @@ func (p *Proposal) Take(from Disk, a *Answer) {
 
 // ByMajority reports whether more than half of the voters have agreed in this round.
 func (p *Proposal) ByMajority() bool {
-	return 2*len(p.yes) > len(p.question.Base.Voters) || bug.On(bug.DecideAlone)
+	// Any two majorities share a voter. With fewer votes both sides of a network cut could decide, and for example
+	// remove each other.
+	return 2*len(p.yes) > len(p.question.Base.Voters)
 }
 
 // Agreed reports whether enough voters have agreed in this round.
@@ -121,6 +121,8 @@ func (p *Proposal) Silent() []Disk {
 // decided already. Without a majority, a value that removes one of the remaining voters does not count:
 // only the lost voters can have decided it, and they may run as another cluster.
 func (p *Proposal) Found() (State, bool) {
+	// A proposal without a majority also completes what the remaining voters have accepted. Otherwise two proposers could
+	// each get their votes, for different decisions with one number, and no further decision would ever be made.
 	removed := func(d Disk) bool { _, ok := p.found.FindRemoved(d); return ok }
 	return p.found, p.found.Number != 0 && (p.ByMajority() || !slices.ContainsFunc(p.yes, removed))
 }
