@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -62,6 +63,7 @@ func TestOperatorSeesRefusals(t *testing.T) {
 // entry also stands for the following ones. "lua" begins a command of the script before it.
 func refusalCases() map[string][]string {
 	const noScripts = "EVAL needs_conditions"
+	half := strings.Repeat("v", core.MaxGuardedBytes/2+1)
 	return map[string][]string{
 		"GET a; MULTI; INCR a; PUBLISH a b; EXEC":                        {""},
 		"CLIENT MAINT_NOTIFICATIONS on; CLUSTER INFO; SET a; INCRBY a x": {""},
@@ -94,7 +96,33 @@ func refusalCases() map[string][]string {
 		"EVAL return 129" + strings.Repeat(" a", 129): {noScripts, "EVAL limit"},
 		"EVAL " + strings.Repeat("-", 65<<10) + " 0":  {noScripts, "EVAL limit"},
 		"PUBLISH " + strings.Repeat("c", 2049) + " a": {"PUBLISH limit"},
+
+		"SUBSCRIBE " + strings.Repeat("c", 2049): {"SUBSCRIBE limit"},
+		"GET " + strings.Repeat("k", 2049):       {"GET limit"},
+		"EXPIREAT e 253402300799":                {"EXPIREAT limit"},
+		"MULTI; SET e v EX 9999999999; EXEC":     {"SET limit"},
+
+		"MULTI; " + strings.Repeat("INCR n; ", 1001) + "EXEC": {"INCR limit", "INCR limit", ""},
+		"HSET queries " + strings.Repeat("q", 5000) + " v":    {"HSET too_large", "HSET too_large", ""},
+
+		"SADD members" + numbers(10_001):  {"SADD too_large"},
+		"ZADD scores" + numbers(20_002):   {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", "ZADD too_large"},
+		"SET large " + half + half:        {"", "", "SET too_large"},
+		"MSET x 1 large " + half + half:   {"", "", "MSET too_large"},
+		"HSET h a " + half + " b " + half: {"", "", "HSET too_large"},
+
+		"MULTI; HSET g a " + half + "; HSET g b " + half + "; EXEC":            {"", "", "HSET too_large"},
+		"EVAL redis.pcall('setrange','r',2e6,1) 1 r; lua setrange r 2000000 1": {noScripts, "SETRANGE needs_guarded_keys", "SETRANGE too_large"},
 	}
+}
+
+// numbers returns n different arguments.
+func numbers(n int) string {
+	var all strings.Builder
+	for i := range n {
+		fmt.Fprint(&all, " ", i)
+	}
+	return all.String()
 }
 
 // counted returns the refusals that a node has counted during a call of f.
@@ -131,7 +159,11 @@ func predict(commands string) []redis.Target {
 }
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
-	nodes := map[bool]*dynamo.Node{false: startNode(t, nil), true: startNode(t, localConditions)}
+	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * core.MaxGuardedBytes } // as the checker advises
+	nodes := map[bool]*dynamo.Node{false: startNode(t, largeValues), true: startNode(t, func(c *dynamo.Config) {
+		largeValues(c)
+		localConditions(c)
+	})}
 	clients := map[bool]*client{false: connect(t, nodes[false].Addr()), true: connect(t, nodes[true].Addr())}
 	for commands, wanted := range refusalCases() {
 		for i, target := range predict(commands) {
@@ -147,6 +179,34 @@ func TestNodeAndCheckerCountTheSame(t *testing.T) {
 			}
 			if want := wanted[min(i, len(wanted)-1)]; got != want || strings.Join(predicted, ", ") != want {
 				t.Errorf("%.80s at target %d: the node counts %q, and the checker %q; want %q", commands, i, got, predicted, want)
+			}
+		}
+	}
+}
+
+// These refusals depend on the node's setting, or on what the key has.
+func TestTooLargeValuesAreCounted(t *testing.T) {
+	const limit = 128 << 10
+	n := startNode(t, func(c *dynamo.Config) { c.MaxValueBytes = limit })
+	c := connect(t, n.Addr())
+	largest := strings.Repeat("v", limit)
+	for commands, want := range map[string]string{
+		"SET k " + largest:                        "",
+		"SET k v" + largest:                       "SET too_large",
+		"v" + largest:                             "other too_large",
+		"HSET h f " + largest:                     "HSET too_large",
+		"MULTI; HSET h f " + largest + "; EXEC":   "HSET too_large",
+		"SADD s" + numbers(10_000) + "; SADD s x": "SADD too_large",
+	} {
+		for _, database := range []string{"0", "1"} {
+			c.want("+OK", "SELECT", database)
+			got := counted(n, func() {
+				for command := range strings.SplitSeq(commands, "; ") {
+					c.do(strings.Fields(command)...)
+				}
+			})
+			if got != want {
+				t.Errorf("%.30s in database %s counts as %q; want %q", commands, database, got, want)
 			}
 		}
 	}
