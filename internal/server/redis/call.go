@@ -130,7 +130,7 @@ func (r *request) start(q *core.Request) {
 	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)
 	if err != nil {
-		c.fail(refusalOf(err))
+		c.failInvalid(err)
 	}
 	if err != nil || !r.reserve(q.Op, int64(q.Key.Len()+q.Size())) {
 		r.endStep()
@@ -265,6 +265,9 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 	}
 	if code == core.CodeUnsupported {
 		c.countRefusal(c.command.name, refusal.Upgrade)
+	}
+	if code == core.CodeSetTooLarge {
+		c.countRefusal(c.command.name, refusal.TooLarge)
 	}
 	c.fail(line)
 	if code.Info().HTTPStatus >= 500 { // others are faults of the client

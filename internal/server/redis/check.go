@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // maxSeenTransactions limits the transactions that a Checker follows at a time. Clients that disconnect leave theirs open.
@@ -41,25 +42,31 @@ type Usage struct {
 	Database        uint8    `json:"redis_database"`
 	Commands        int      `json:"commands"`
 	LargestArgument int      `json:"largest_argument_bytes"`
-	UnseenScripts   int      `json:"unseen_scripts"` // calls of EVALSHA whose source is not in the input
+	LargestWrite    int      `json:"largest_write_bytes"` // what MaxValueBytes must allow in database 0
+	UnseenScripts   int      `json:"unseen_scripts"`      // calls of EVALSHA whose source is not in the input
 	Targets         []Target `json:"targets"`
 }
 
-// Checker finds out what a node would refuse of the commands that a Redis has executed. It uses the tables of the server.
+// Checker finds out what a node would refuse of the commands that a Redis has executed. It uses the tables and the commands of the server.
 type Checker struct {
 	catalogue    catalogue
 	scripts      *script.Engine
 	usages       map[uint8]*Usage
 	transactions map[string]*seenTransaction // by client
 	declared     [][]byte                    // KEYS of the latest script; nil: the latest command is no script
+
+	// Redis shows the commands of a script or transaction without others between them, so only the latest one needs trials.
+	ordinary, guarded *trial
+	tried             *seenTransaction // that the trials belong to, or nil
 }
 
-// seenTransaction describes the commands since a MULTI.
+// seenTransaction describes the commands since a MULTI, and the WATCH before it.
 type seenTransaction struct {
 	keys      map[uint64]bool // hashes, and at most one more than a transaction can have
 	databases map[uint8]bool  // of the keys
 	scripts   int
 	size      int64
+	began     bool // false: there was only WATCH so far
 }
 
 // seenCommand is a command with all that a Checker knows about it for every target.
@@ -70,12 +77,16 @@ type seenCommand struct {
 	largest     int              // bytes of the largest argument
 	ofSource    refusal.Reason   // what is wrong with its script
 	transaction *seenTransaction // that it is a part of, or nil
+
+	// The limits that it has exceeded in the trials.
+	ifOrdinary, ifGuarded refusal.Reason
 }
 
 // NewChecker returns a Checker that has seen no command.
 func NewChecker() *Checker {
 	k := &Checker{catalogue: newCatalogue(), usages: map[uint8]*Usage{}, transactions: map[string]*seenTransaction{}}
 	k.scripts = script.NewEngine(k.catalogue.specs)
+	k.beginTrials(nil)
 	return k
 }
 
@@ -104,10 +115,33 @@ func (k *Checker) Add(m *monitor.Command) {
 		}
 		c.ofSource, c.transaction = k.checkSource(c, u), k.follow(c)
 	}
+	k.try(c, u)
 	for i := range u.Targets {
 		if name, why := k.judge(c, &u.Targets[i]); why != refusal.None {
 			u.Targets[i].add(k.catalogue.shownName(name), why.Info(), m.Line)
 		}
+	}
+}
+
+func (k *Checker) beginTrials(of *seenTransaction) {
+	k.ordinary = newOrdinaryTrial()
+	k.guarded = newGuardedTrial()
+	k.tried = of
+}
+
+// try executes a command in the trials, and notes the results in c and u.
+func (k *Checker) try(c *seenCommand, u *Usage) {
+	alone := !c.FromScript() && c.transaction == nil
+	beginsTransaction := c.transaction != nil && c.transaction != k.tried
+	if alone || beginsTransaction {
+		k.beginTrials(c.transaction)
+	}
+	if spec := k.catalogue.specs[c.name]; spec.Access&onekey.Writes != 0 {
+		c.ifOrdinary = k.ordinary.run(spec, c.Args, alone)
+		c.ifGuarded = k.guarded.run(spec, c.Args, alone)
+	}
+	if c.name != "publish" { // a message has a limit of its own
+		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite)
 	}
 }
 
@@ -157,20 +191,17 @@ func (k *Checker) checkSource(c *seenCommand, u *Usage) refusal.Reason {
 
 // follow returns the transaction that a command is a part of, after it has added the command.
 func (k *Checker) follow(c *seenCommand) *seenTransaction {
-	switch t := k.transactions[c.Client]; {
+	t := k.transactions[c.Client]
+	began := t != nil && t.began
+	switch {
 	case c.name == "multi":
-		if len(k.transactions) == maxSeenTransactions {
-			clear(k.transactions)
-		}
-		k.transactions[c.Client] = &seenTransaction{keys: map[uint64]bool{}, databases: map[uint8]bool{}}
-	case slices.Contains([]string{"exec", "discard", "reset", "quit"}, c.name):
+		k.transactionOf(c.Client).began = true
+	case c.name == "watch" && !began:
+		k.transactionOf(c.Client).addKeys(c)
+	case slices.Contains([]string{"exec", "discard", "reset", "quit"}, c.name), c.name == "unwatch" && !began:
 		delete(k.transactions, c.Client)
-	case t != nil:
-		for _, key := range c.keys {
-			if t.databases[c.Database] = true; len(t.keys) <= core.MaxTransactionKeys {
-				t.keys[xxhash.Sum64(key)] = true
-			}
-		}
+	case began:
+		t.addKeys(c)
 		if k.declared != nil {
 			t.scripts++
 		}
@@ -178,6 +209,28 @@ func (k *Checker) follow(c *seenCommand) *seenTransaction {
 		return t
 	}
 	return nil
+}
+
+// transactionOf returns the transaction of a client that has sent WATCH or MULTI.
+func (k *Checker) transactionOf(client string) *seenTransaction {
+	if t := k.transactions[client]; t != nil && !t.began {
+		return t
+	}
+	if len(k.transactions) == maxSeenTransactions {
+		clear(k.transactions)
+	}
+	t := &seenTransaction{keys: map[uint64]bool{}, databases: map[uint8]bool{}}
+	k.transactions[client] = t
+	return t
+}
+
+func (t *seenTransaction) addKeys(c *seenCommand) {
+	for _, key := range c.keys {
+		t.databases[c.Database] = true
+		if len(t.keys) <= core.MaxTransactionKeys {
+			t.keys[xxhash.Sum64(key)] = true
+		}
+	}
 }
 
 // judge returns why a target would refuse a command, and the name under which a node would count that.
@@ -193,31 +246,55 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 		return c.name, k.catalogue.whyRefused(c.name, c.Args)
 	case sub != "":
 		return sub, k.catalogue.whyRefused(sub, c.Args)
+	case c.name == "cluster" && len(c.Args) > 1 && slices.Contains([]string{"slots", "shards", "nodes"}, lowerName(c.Args[1])):
+		// A node does not count these, because some clients send them on each new connection, and go on after the error.
+		return c.name, refusal.ClusterMode
 	case c.name == "set" && !hasConditions && hasCondition(c.Args[3:]):
 		return c.name, refusal.NeedsConditions
 	case (c.name == "subscribe" || c.name == "psubscribe") && slices.ContainsFunc(c.Args[1:], isNotification):
 		return c.name, refusal.Notifications
-	case c.exceedsLimit(t):
+	case c.exceedsLimit():
 		return c.name, refusal.Limit
 	case c.ofSource != refusal.None:
 		return "eval", c.ofSource
 	case c.transaction != nil:
 		return k.judgeInTransaction(c, cmd, t)
 	}
-	return "", refusal.None
+	return c.name, c.judgeData(t)
 }
 
-func (c *seenCommand) exceedsLimit(t *Target) bool {
-	mostBytes := id.MaxValueBytes
-	switch {
-	case c.name == "publish": // Add has checked the number of arguments
+// exceedsLimit reports whether the keys, channels, message or script of a command exceed a limit of all databases.
+func (c *seenCommand) exceedsLimit() bool {
+	switch c.name {
+	case "publish": // Add has checked the number of arguments
 		return onekey.IsTooLarge(core.Publication{Channel: c.Args[1], Data: c.Args[2]})
-	case t.Database != 0:
-		mostBytes = core.MaxGuardedBytes
+	case "subscribe", "psubscribe":
+		return longest(c.Args) > id.MaxKeyBytes
 	}
-	needsKeysTogether := slices.Contains([]string{"eval", "eval_ro", "evalsha", "evalsha_ro", "watch", "msetnx"}, c.name)
+	isScript := slices.Contains([]string{"eval", "eval_ro", "evalsha", "evalsha_ro"}, c.name)
+	for _, key := range c.keys {
+		isPlaceholder := isScript && len(key) == 0
+		if _, err := rules.KeyOf(key); err != nil && !isPlaceholder {
+			return true
+		}
+	}
+	needsKeysTogether := isScript || c.name == "watch" || c.name == "msetnx"
 	tooManyKeys := needsKeysTogether && len(c.keys) > core.MaxTransactionKeys
-	return tooManyKeys || c.largest > mostBytes || longest(c.keys) > id.MaxKeyBytes || hasTooLongScript(c.name, c.Args)
+	return tooManyKeys || hasTooLongScript(c.name, c.Args)
+}
+
+// judgeData returns why a target that has a command would refuse its data.
+func (c *seenCommand) judgeData(t *Target) refusal.Reason {
+	mostBytes, ofTrial := id.MaxValueBytes, c.ifOrdinary
+	if t.Database != 0 {
+		mostBytes = core.MaxGuardedBytes
+		ofTrial = c.ifGuarded
+	}
+	tooLargeArgument := c.largest > mostBytes && c.name != "publish"
+	if tooLargeArgument || len(c.Args) > maxArgs || bytesOf(c.Args) > maxCommandBytes {
+		return refusal.TooLarge
+	}
+	return ofTrial
 }
 
 func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (string, refusal.Reason) {
@@ -232,7 +309,7 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 	case len(seen.keys) > core.MaxTransactionKeys, isTooLargeTransaction(seen.size, seen.scripts):
 		return c.name, refusal.Limit
 	}
-	return "", refusal.None
+	return c.name, c.judgeData(t)
 }
 
 func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reason) {
@@ -242,7 +319,7 @@ func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reas
 	switch {
 	case !known && c.name != "time" && c.name != "publish":
 		return c.name, refusal.InScript
-	case c.exceedsLimit(t):
+	case c.exceedsLimit():
 		return c.name, refusal.Limit
 	case k.declared == nil: // the input begins within the script
 	case slices.ContainsFunc(c.keys, isUndeclared):
@@ -250,8 +327,8 @@ func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reas
 	case t.Database != 0 || spec.Access&onekey.Writes == 0:
 	case slices.ContainsFunc(c.keys, isFurther):
 		return "eval", refusal.NeedsGuarded
-	default:
+	case spec.RefusalInDatabase0() != refusal.None:
 		return c.name, spec.RefusalInDatabase0()
 	}
-	return "", refusal.None
+	return c.name, c.judgeData(t)
 }

@@ -24,7 +24,9 @@
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH, also after the commit of a script or transaction
 //	unsupported.go counts refused commands, with the reasons of package refusal
+//	toolarge.go    counts those whose values are too large
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
+//	check_trial.go executes their writes, to meet the limits
 //
 // A new command that only reads needs an entry in onekey.Readers, and one that changes a key an entry in syntax.Writers.
 // Any other needs a line in the table and a handler. The handler checks the arguments, starts requests with call.get and its

@@ -8,6 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -20,16 +21,16 @@ func (t *session) execute(args [][]byte) error {
 	c.command = t.table()[string(syntax.Lower(args[0], &memory))]
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
-	refusal := t.check(c, args)
-	if refusal == "" && c.keys == 0 && c.command.flags&quick == 0 {
+	line := t.check(c, args)
+	if line == "" && c.keys == 0 && c.command.flags&quick == 0 {
 		t.beforeWait() // it may check a secret, run a script or describe all connections
 	}
 	if !t.enqueue(c) {
 		return net.ErrClosed
 	}
 	c.countIfMissing(args)
-	if refusal != "" {
-		c.refuse(refusal)
+	if line != "" {
+		c.refuse(line)
 	} else {
 		c.command.run(c, args)
 	}
@@ -80,7 +81,9 @@ func (t *session) check(c *call, args [][]byte) string {
 			continue // a placeholder, which the script cannot use
 		}
 		key, err := rules.KeyOf(arg)
-		if err == nil && t.access != nil {
+if err != nil { // Redis takes empty and long keys
+c.countRefusal(cmd.name, refusal.Limit)
+} else if t.access != nil {
 			err = t.mayUse(cmd, key)
 		}
 		if err != nil {

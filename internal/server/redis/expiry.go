@@ -96,7 +96,7 @@ func (c *call) getAndExpire(e syntax.Expiry, line string) {
 			r.ifExpiredValue(func(r *request) { r.removeAt(e, false) })
 		case before == nil:
 		case line != "":
-			c.fail(line)
+			c.failArgument(line)
 		case !e.Given || e.At == before.Expires:
 		case e.IsPast(now()):
 			if previous {

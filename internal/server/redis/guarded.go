@@ -140,7 +140,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	}
 	keep := func(r onekey.Reply) {
 		reply = r
-		c.countIfAborted(r)
+		c.countIfAtLimit(r)
 	}
 	switch {
 	case len(cmd.Others) >= core.MaxTransactionKeys:
@@ -245,7 +245,8 @@ func (c *call) runForEachKey(spec onekey.Spec, args [][]byte) {
 		then = func(int, onekey.Reply) {}
 		for i := 2; i < len(args); i += 2 {
 			if len(args[i]) > core.MaxGuardedBytes {
-				c.fail(refusalOf(rules.GuardedTooLarge()))
+				c.failInvalid(rules.GuardedTooLarge())
+				return
 			}
 		}
 	case "mget":

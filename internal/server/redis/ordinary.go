@@ -88,7 +88,7 @@ func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Re
 	c.addJob(&batch.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r batch.Result) {
 		switch {
 		case r.Code == core.CodeRefused && r.Outcome == core.NotWritten:
-			c.fail(fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
+			c.failAndCount(refusal.Limit, fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
 				"nothing was written, so send fewer commands at a time", types.MaxWork))
 		case r.Code != core.CodeOK:
 			c.failWith(op, r.Code, failureOfJob(op, &r))

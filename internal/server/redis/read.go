@@ -56,6 +56,7 @@ type reader struct {
 	begin, end int      // the range of buf with data that was not returned yet
 	places     [][2]int // of the arguments, relative to begin
 	args       [][]byte
+	skipped    string // the name of the latest command that was skipped, in lower case; empty if it was not read
 }
 
 // buffers has the buffers that resting connections have released.
@@ -219,6 +220,11 @@ func (r *reader) take(size int) [][]byte {
 // skip continues after some arguments that begin at an offset, and forgets what is before them. It returns why, or the error
 // of the connection.
 func (r *reader) skip(count, at int, why skippedError) error {
+	r.skipped = ""
+	if len(r.places) > 0 {
+		name := r.places[0]
+		r.skipped = lowerName(r.buf[r.begin+name[0] : r.begin+name[1]])
+	}
 	r.begin += at
 	r.trim()
 	for range count {

@@ -49,6 +49,7 @@ func (t *session) receiveCommand() error {
 		return err
 	}
 	if isSkipped {
+		t.countSkipped(skipped)
 		t.transaction.abort()
 		t.reply(skipped.Error())
 		return nil

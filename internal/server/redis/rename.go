@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // rename copies a key and then deletes it. Each request begins when the one before it has succeeded, so W nodes have the whole
@@ -22,7 +23,7 @@ func rename(c *call, args [][]byte) {
 		c.fail("ERR no such key")
 	case string(from) == string(to):
 	case len(old.Fields) > types.MaxFields: // concurrent additions were merged
-		c.fail(fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
+		c.failAndCount(refusal.TooLarge, fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
 	case c.write(to, old):
 		c.step(from, func(r *request) { r.remove(false) })
 	}

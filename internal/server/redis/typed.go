@@ -3,6 +3,7 @@ package redis
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // read reads the key of the call, which may have any type, and then calls then unless it is nil.
@@ -39,7 +40,7 @@ func replyNumber(c *call, w *writer) { w.integer(c.first.result.Number) }
 // update starts to change the key of the call.
 func (c *call) update(u types.Update) {
 	if err := u.Check(); err != nil {
-		c.fail("ERR " + err.Error())
+		c.failAndCount(refusal.TooLarge, "ERR "+err.Error())
 		return
 	}
 	c.add(c.key).update(u)

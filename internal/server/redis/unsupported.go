@@ -163,10 +163,15 @@ func (c *call) unsupported(why refusal.Reason, line string) {
 	c.refuse(line)
 }
 
-// countIfAborted counts a script or transaction that has reached a limit, unless it has reported a refusal itself.
-func (c *call) countIfAborted(r onekey.Reply) {
-	if r.Aborts && bytes.HasPrefix(r.Data, []byte("ERR")) && c.effects != nil && len(c.effects.Refused) == 0 {
-		c.effects.Refuse(c.command.name, refusal.Limit)
+// countIfAtLimit counts a command, script or transaction whose reply says that it has reached a limit.
+func (c *call) countIfAtLimit(r onekey.Reply) {
+	why := r.Refused
+	if r.Aborts && bytes.HasPrefix(r.Data, []byte("ERR")) {
+		why = refusal.Limit
+	}
+	reportedItself := c.effects != nil && len(c.effects.Refused) > 0
+	if why != refusal.None && !reportedItself {
+		c.countRefusal(c.command.name, why)
 	}
 }
 

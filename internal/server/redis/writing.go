@@ -26,7 +26,7 @@ func writingCommands() (all []command) {
 func (c *call) startWrite(w syntax.Write, args [][]byte) {
 	e, line := w.Resolve(now())
 	if line != "" && !w.DefersError() {
-		c.fail(line)
+		c.failArgument(line)
 		return
 	}
 	switch w.Kind {

@@ -103,8 +103,8 @@ func (r *report) text() string {
 func (a advice) text() string {
 	var b cli.Page
 	b.Linef("Database %d of Redis, %s: use database %s.", a.Database, cli.Plural(a.Commands, "command"), nameOf(a.Best))
-	if a.Best.Database == 0 && a.LargestArgument > id.DefaultMaxValueBytes {
-		b.Linef("Start the nodes with --max-value-bytes %d or more.", min(a.LargestArgument, id.MaxValueBytes))
+	if a.Best.Database == 0 && a.LargestWrite > id.DefaultMaxValueBytes {
+		b.Linef("Start the nodes with --max-value-bytes %d or more.", min(a.LargestWrite, id.MaxValueBytes))
 	}
 	rows := [][]string{{"DATABASE", "REFUSED", "COMMANDS"}}
 	for _, t := range a.Targets {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -113,7 +114,7 @@ func (k *key) open(typ types.Type) (c collection, line string) {
 func (c collection) save(f fields, reply Reply) Reply {
 	switch {
 	case len(f) > max(types.MaxFields, len(c.fields)): // a merged key of database 0 can have more
-		return Error(fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
+		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
 	case len(f) == 0:
 		c.remove()
 	default:

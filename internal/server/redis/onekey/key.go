@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -49,19 +50,23 @@ func (k *key) value() Reply {
 
 // result returns the value and the reply of a command that has run on the value before.
 func (k *key) result(before core.GuardedValue, r Reply) (core.GuardedValue, Reply) {
+	if r.Kind != KindError && len(k.Data) > max(k.MaxBytes, len(before.Data)) { // a value above a lowered limit may shrink
+		r = k.tooLarge()
+	}
+	if r.Refused != refusal.None { // a script may catch the error, and EXEC has it only as an item
+		k.Effects.Refuse(k.command, r.Refused)
+	}
 	switch {
 	case r.Kind == KindError:
 		return before, r
 	case !k.Exists() && before.Expires == syntax.Past: // the expired value must still be written; see setExpiry
 		return before, r
-	case len(k.Data) > max(k.MaxBytes, len(before.Data)): // a value above a lowered limit may shrink
-		return before, k.tooLarge()
 	}
 	return k.GuardedValue, r
 }
 
 func (k *key) tooLarge() Reply {
-	return Error(fmt.Sprintf("ERR the value would have more than %d bytes, the limit of a guarded key", k.MaxBytes))
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of a guarded key", k.MaxBytes))
 }
 
 // onString returns a handler for keys that are strings or missing.

@@ -58,12 +58,12 @@ func (r *Recording) add(w syntax.Write, e syntax.Expiry, now int64) Reply {
 	step := stepOf(w, e, now)
 	if step.Kind == types.StepUpdate {
 		if err := step.Update.Check(); err != nil {
-			return refuse(refusal.Limit, "ERR "+err.Error())
+			return refuse(refusal.TooLarge, "ERR "+err.Error())
 		}
 	}
 	switch size := step.Size(); {
 	case size > r.MaxBytes:
-		return refuse(refusal.Limit, fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes))
+		return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes))
 	case len(r.Steps) == types.MaxSteps, r.Bytes+size > maxRecordedBytes:
 		r.Full = true
 		return refuse(refusal.Limit, string(TooManyWrites().Data))

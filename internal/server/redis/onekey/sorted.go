@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -141,7 +142,7 @@ func (r ranking) reply(withScores bool) Reply {
 }
 
 func tooManyMembers() Reply {
-	return Error(fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys", types.MaxFields))
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys", types.MaxFields))
 }
 
 func zrem(k *key, names [][]byte) Reply {

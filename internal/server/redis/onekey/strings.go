@@ -53,7 +53,7 @@ func (k *key) getAndExpire(expires syntax.Expiry, line string) Reply {
 	case k.isNot(types.Value):
 		return Error(syntax.ErrWrongType)
 	case line != "":
-		return Error(line)
+		return wrongArgument(line)
 	}
 	before := k.value()
 	if expires.Given && (expires.At != k.Expires || expires.TTL != 0) {

@@ -3,6 +3,7 @@ package onekey
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -70,7 +71,7 @@ func (k *key) write(w syntax.Write, e syntax.Expiry, line string) Reply {
 		}
 	}
 	if line != "" && !w.DefersError() {
-		return Error(line)
+		return wrongArgument(line)
 	}
 	switch w.Kind {
 	case syntax.Store, syntax.StoreEach:
@@ -103,4 +104,12 @@ func (k *key) write(w syntax.Write, e syntax.Expiry, line string) Reply {
 		return hincrby(c, w.Operands[0], w.Number)
 	}
 	panic("onekey: " + w.Name + " has an unknown kind")
+}
+
+// wrongArgument returns the reply for an error line of Resolve.
+func wrongArgument(line string) Reply {
+	if syntax.ExceedsLimit(line) {
+		return refuse(refusal.Limit, line)
+	}
+	return Error(line)
 }

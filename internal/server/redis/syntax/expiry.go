@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -66,6 +67,12 @@ const Past = 1
 // IsPast reports whether the value expires before it is written.
 func (e Expiry) IsPast(now int64) bool { return e.At != 0 && e.At <= now }
 
+// ttlLimit ends the error line for a TTL above contract.MaxTTL.
+const ttlLimit = "; the TTL can be at most 100 years"
+
+// ExceedsLimit reports whether an error line of Write.Resolve is about a limit that Redis does not have.
+func ExceedsLimit(line string) bool { return strings.HasSuffix(line, ttlLimit) }
+
 func invalidExpiry(command string) string {
 	return "ERR invalid expire time in '" + command + "' command"
 }
@@ -87,7 +94,7 @@ func parseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string)
 	case n <= 0:
 		return Expiry{Given: true, At: Past}, ""
 	case n > (latest-from)/int64(u.size):
-		return Expiry{}, invalidExpiry(command) + "; the TTL can be at most 100 years"
+		return Expiry{}, invalidExpiry(command) + ttlLimit
 	}
 	e := Expiry{Given: true, At: from + n*int64(u.size)}
 	if !u.absolute {

@@ -1,0 +1,44 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// Libraries hide the errors for values that are too large, so the node counts them as refusals.
+
+// failAndCount is fail for a command that Redis would execute. Unlike call.unsupported, any goroutine may call it.
+func (c *call) failAndCount(why refusal.Reason, line string) {
+	c.countRefusal(c.command.name, why)
+	c.fail(line)
+}
+
+// failInvalid fails a call whose request has not passed the checks of package rules.
+func (c *call) failInvalid(err error) {
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeTooLarge {
+		c.countRefusal(c.command.name, refusal.TooLarge)
+	}
+	c.fail(refusalOf(err))
+}
+
+// failArgument fails a call with the error line of a syntax.Write.
+func (c *call) failArgument(line string) {
+	if syntax.ExceedsLimit(line) {
+		c.countRefusal(c.command.name, refusal.Limit)
+	}
+	c.fail(line)
+}
+
+// countSkipped counts a command that the reader has skipped because of its size.
+func (t *session) countSkipped(why skippedError) {
+	// A lack of memory passes, and a client that has not said who it is must not raise the alert.
+	if why == errNoMemory || t.in.stranger {
+		return
+	}
+	c := call{session: t, database: t.selected()}
+	c.countRefusal(t.in.skipped, refusal.TooLarge)
+}
