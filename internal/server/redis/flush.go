@@ -3,6 +3,8 @@ package redis
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -38,12 +40,72 @@ func flushDB(c *call, args [][]byte) {
 	case len(args) > 2, len(args) == 2 && !syntax.Is(args[1], "sync") && !syntax.Is(args[1], "async"):
 		c.fail(syntax.ErrSyntax)
 	case c.allows(c.session.server.needs.write, ""):
-		c.inBackground(func() {
-			if err := c.flush(context.WithoutCancel(c.session.ctx)); err != nil {
-				c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
-			}
-		})
+		c.inBackground(c.awaitFlush)
 	}
+}
+
+// awaitFlush waits for a flush that begins after the call.
+func (c *call) awaitFlush() {
+	queue := &c.session.server.flushes[c.database]
+	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx)) })
+	if err != nil {
+		c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
+	}
+	if copies := queue.copies.Load(); copies > 0 {
+		c.session.wroteGuarded(&core.Result{Acknowledged: int(copies)})
+	}
+}
+
+// flushQueue runs one flush of a database at a time. Clients repeat FLUSHDB when it takes longer than their timeout, and
+// concurrent flushes would each delete all keys.
+type flushQueue struct {
+	copies atomic.Int64 // that the latest delete has, for WAIT
+
+	mu      sync.Mutex
+	running *sharedFlush // nil: none
+	next    *sharedFlush // it waits for running; nil: none
+}
+
+// sharedFlush is one pass over the keys of a database.
+type sharedFlush struct {
+	done chan struct{}
+	err  error // is set before done is closed
+}
+
+// share waits for the running flush, and then calls flush once for all callers that have waited.
+func (q *flushQueue) share(flush func() error) error {
+	f, previous, isNew := q.join()
+	if !isNew {
+		<-f.done
+		return f.err
+	}
+	if previous != nil {
+		<-previous.done
+	}
+	f.err = flush()
+
+	q.mu.Lock()
+	q.running = q.next
+	q.next = nil
+	q.mu.Unlock()
+	close(f.done)
+	return f.err
+}
+
+// join returns the flush that serves a call. If it is new, the caller must run it after previous, which may be nil.
+func (q *flushQueue) join() (f, previous *sharedFlush, isNew bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch {
+	case q.running == nil:
+		q.running = &sharedFlush{done: make(chan struct{})}
+		return q.running, nil, true
+	case q.next == nil:
+		// The call cannot share the running flush, which may have passed the place of a key that was written since.
+		q.next = &sharedFlush{done: make(chan struct{})}
+		return q.next, q.running, true
+	}
+	return q.next, nil, false
 }
 
 // flush deletes the keys of the call's database, page by page.
@@ -85,7 +147,7 @@ func (c *call) deleteGuarded(ctx context.Context, key []byte) core.Result {
 	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
 	r := s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Code == core.CodeOK {
-		c.session.wroteGuarded(&r)
+		s.flushes[c.database].copies.Store(int64(max(1, r.Acknowledged)))
 	}
 	return r
 }

@@ -1,10 +1,14 @@
 package redis
 
 import (
+	"io"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // withLayout is a stepper whose node has a layout, which lists need.
@@ -39,5 +43,42 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		}
 		b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
 		b.wantReply("+OK")
+	})
+}
+
+// Calls that arrive during a flush share the next one, and get its result.
+func TestRepeatedFlushesShareOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const retries = 10
+		var q flushQueue
+		var flushes atomic.Int64
+		outcomes, replies := make(chan error), make(chan error, 1+retries)
+		flush := func() error {
+			flushes.Add(1)
+			return <-outcomes
+		}
+		want := func(begun int64, answered int) {
+			t.Helper()
+			synctest.Wait()
+			if flushes.Load() != begun || len(replies) != answered {
+				t.Fatalf("%d flushes have begun, and %d calls have ended; want %d and %d", flushes.Load(), len(replies), begun, answered)
+			}
+		}
+		for range 1 + retries {
+			go func() { replies <- q.share(flush) }()
+			want(1, 0)
+		}
+		outcomes <- nil
+		want(2, 1)
+		outcomes <- io.EOF
+		want(2, 1+retries)
+		for i := range 1 + retries {
+			if err := <-replies; (err == nil) != (i == 0) {
+				t.Errorf("call %d ends with %v", i, err)
+			}
+		}
+		if err := q.share(func() error { return nil }); err != nil {
+			t.Errorf("a later call ends with %v", err)
+		}
 	})
 }

@@ -69,7 +69,8 @@ type Server struct {
 	arriving  rules.Memory // of large commands that are being read, and of large transactions before EXEC
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
-	previous  atomic.Bool // returnsPrevious is true, and stays so
+	flushes   [core.MaxDatabase + 1]flushQueue // by database
+	previous  atomic.Bool                      // returnsPrevious is true, and stays so
 
 	stop       context.CancelFunc // ends watchRights
 	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
