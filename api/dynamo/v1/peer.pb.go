@@ -4724,7 +4724,9 @@ type ProposedStep struct {
 	Last      []byte `protobuf:"bytes,6,opt,name=last,proto3" json:"last,omitempty"`
 	LastStamp uint64 `protobuf:"varint,7,opt,name=last_stamp,json=lastStamp,proto3" json:"last_stamp,omitempty"`
 	// Held has the other keys of a commit.
-	Held          [][]byte `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
+	Held [][]byte `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
+	// Large says that the attempt has more than 128 keys. It needs format 19.
+	Large         bool `protobuf:"varint,9,opt,name=large,proto3" json:"large,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4813,6 +4815,13 @@ func (x *ProposedStep) GetHeld() [][]byte {
 		return x.Held
 	}
 	return nil
+}
+
+func (x *ProposedStep) GetLarge() bool {
+	if x != nil {
+		return x.Large
+	}
+	return false
 }
 
 // ProposedWrite is a put or delete of a guarded key.
@@ -7578,7 +7587,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04open\x18\x05 \x01(\x04R\x04open\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
 	"\bbegin_by\x18\a \x01(\x04R\abeginBy\x12+\n" +
-	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\"\xbf\x01\n" +
+	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\"\xd5\x01\n" +
 	"\fProposedStep\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -7588,7 +7597,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\fR\x04last\x12\x1d\n" +
 	"\n" +
 	"last_stamp\x18\a \x01(\x04R\tlastStamp\x12\x12\n" +
-	"\x04held\x18\b \x03(\fR\x04held\"\xb9\x01\n" +
+	"\x04held\x18\b \x03(\fR\x04held\x12\x14\n" +
+	"\x05large\x18\t \x01(\bR\x05large\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +

@@ -13,6 +13,10 @@ const (
 	// transactionPatience is for how long requests wait for one hold or reservation, beside the round trips between datacentres.
 	transactionPatience = 500 * time.Millisecond
 
+	// largePatience is that time for a large attempt, which may need a second for its holds. With less, the readers of a cache would
+	// abort it again and again. With more, they would miss the default timeout.
+	largePatience = 1500 * time.Millisecond
+
 	// rememberBlocked is for how long a proposer remembers a hold after the latest request that has met it.
 	rememberBlocked = 5 * time.Second
 )
@@ -29,7 +33,7 @@ type blockedKey struct {
 	waiting []*proposal
 
 	holder    uint64        // the attempt whose hold a round has found last
-	heldSince time.Duration // Mono, when a round first found it
+	heldSince time.Duration // Mono; that hold has existed at least since then
 	deciding  bool          // this node is ending a hold
 
 	reservedBy    *core.GuardedStep // nil: there is no reservation
@@ -54,8 +58,12 @@ func (b *blockedKey) add(now core.Now, p *proposal) {
 }
 
 // patience returns for how long requests wait for one hold or reservation.
-func (b *blockedKey) patience() time.Duration {
-	return transactionPatience + tripsPerRequest*b.m.longestTrip(b.m.partitionOf(b.key))
+func (b *blockedKey) patience(large bool) time.Duration {
+	trips := tripsPerRequest * b.m.longestTrip(b.m.partitionOf(b.key))
+	if large {
+		return largePatience + trips
+	}
+	return transactionPatience + trips
 }
 
 // needsValue reports whether a proposal that a round has handled cannot be answered while the key is held.
@@ -63,13 +71,23 @@ func (p *proposal) needsValue() bool {
 	return p.onlyReads() || p.Step == nil && (p.code == codeHeld || p.code == core.CodeConditionFailed)
 }
 
-// waitForHold lets a proposal wait. If the hold has lasted too long, this node has its transaction decided.
-func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, out *core.Out) {
+// holdAge returns for how long the hold in the round's state has existed, at least.
+func (r *rounds) holdAge() time.Duration {
+	if found := holdIn(r.found.State); found == nil || found.id != r.next.hold.id {
+		return 0 // this round has added the hold
+	}
+	return r.found.Age
+}
+
+// waitForHold lets a proposal wait for a hold of some age. If the hold has lasted too long, this node has its transaction decided.
+func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, age time.Duration, out *core.Out) {
 	b.add(now, p)
 	if b.holder != h.id {
-		b.holder, b.heldSince = h.id, now.Mono
+		// The time before the first request counts too. Otherwise a client would wait anew at each key of an abandoned attempt.
+		b.holder = h.id
+		b.heldSince = now.Mono - age
 	}
-	if b.deciding || now.Mono < b.heldSince+b.patience() {
+	if b.deciding || now.Mono < b.heldSince+b.patience(h.large) {
 		return
 	}
 	b.deciding = true
@@ -95,7 +113,8 @@ func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
 	p.admitted = true
 	if p.Step != nil && p.Step.Losses > 0 {
 		b := m.block(now, p.Key)
-		b.reservedBy, b.reservedUntil = p.Step, now.Mono+b.patience()
+		b.reservedBy = p.Step
+		b.reservedUntil = now.Mono + b.patience(p.Step.Large)
 	}
 	return false
 }
@@ -125,7 +144,7 @@ func (m *Machine) hasReservation(p *proposal) bool {
 	return b != nil && b.reservedBy != nil && b.reservedBy.ID == p.Step.ID
 }
 
-// endReservation ends a reservation when its attempt has held the key, has committed, or has checked its read.
+// endReservation ends a reservation when its attempt has held the key, has committed, has checked its read, or gives up.
 func (m *Machine) endReservation(p *proposal) {
 	if m.hasReservation(p) && p.Step.Losses == 0 && p.code != core.CodeConditionFailed {
 		m.blocked[string(p.Key.Data())].reservedBy = nil

@@ -62,7 +62,8 @@ type Machine struct {
 	answers []ownAnswer         // that they get at the end of this step
 	usual   time.Duration       // their mean duration lately
 	owners  []id.Node           // memory for ownersOf
-	// formatTill is the Mono until which this shard asks the members to agree on core.FormatTransactions.
+	// This shard asks the members to agree on format until the Mono formatTill.
+	format     core.Format
 	formatTill time.Duration
 
 	// The proposer.
@@ -267,8 +268,8 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 
 // NeedsFormat returns the format that a transaction waits for, or 0.
 func (m *Machine) NeedsFormat(now core.Now) core.Format {
-	if now.Mono < m.formatTill && m.view.Agreed < core.FormatTransactions {
-		return core.FormatTransactions
+	if now.Mono < m.formatTill && m.view.Agreed < m.format {
+		return m.format
 	}
 	return 0
 }

@@ -21,10 +21,12 @@ func newLimiter(c Config) *admission.RequestLimiter[*request] {
 	return admission.NewRequestLimiter[*request](admission.IdleRunning, cmp.Or(c.MaxRunning, maxRequests))
 }
 
-// admit begins a new request, lets it wait or refuses it. The writes of a transaction do not wait, because the running requests may
-// wait for them.
+// admit begins a new request, lets it wait or refuses it.
 func (r *request) admit(now core.Now, out *core.Out) {
-	if skipsQueue := r.Guarded.Step != nil && r.Op.IsWrite(); skipsQueue || r.m.limiter.MayBegin(now.Mono) {
+	// An attempt that holds or reserves keys must not wait for the running requests, because they may wait for it.
+	step := r.Guarded.Step
+	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0)
+	if blocksOthers || r.m.limiter.MayBegin(now.Mono) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
 		r.m.refused++

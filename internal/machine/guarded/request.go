@@ -52,6 +52,8 @@ type request struct {
 	// to accept the write. In both cases it may be executed.
 	sent     int
 	proposed bool
+	// contended says that a proposer has let the request wait for other writes shortly before its deadline.
+	contended bool
 
 	needsClock *contact // the node asked last, while the write waits for its clock
 	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
@@ -91,9 +93,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			clock: now.Wall - now.Mono,
 		}
 		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge, cmp.Or(q.Guarded.Until, core.Never))
-		if m.view.Agreed < core.FormatTransactions {
-			r.prepareForOlderFormat(now)
-		}
+		r.prepareForOlderFormat(now)
 		if m.clients++; q.Op.IsWrite() && !q.Guarded.Step.CleansUp() {
 			m.serial++
 			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
@@ -108,19 +108,29 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 
 // formatOf returns the format that all members must read before a request can begin.
 func formatOf(q *core.Request) core.Format {
+	if step := q.Guarded.Step; step != nil && step.Large {
+		return core.FormatLines
+	}
 	if v := &q.Guarded.Write.Value; q.Guarded.Step != nil || sortedset.Is(v.Type, v.Data) {
 		return core.FormatTransactions
 	}
 	return core.FormatGuarded
 }
 
+// awaitsFormat reports whether the request must wait until the members agree on its format. They agree on core.FormatGuarded
+// with the first guard.
+func (r *request) awaitsFormat() bool {
+	return formatOf(r.Request) > max(r.m.view.Agreed, core.FormatGuarded)
+}
+
 // prepareForOlderFormat lets a transaction or sorted set ask the members to agree on its format.
 // A plain write goes without the time of its script.
 func (r *request) prepareForOlderFormat(now core.Now) {
 	switch {
-	case formatOf(r.Request) == core.FormatTransactions:
+	case r.awaitsFormat():
+		r.m.format = max(r.m.NeedsFormat(now), formatOf(r.Request))
 		r.m.formatTill = now.Mono + needFor
-	case r.Guarded.Write.Value.Time != 0:
+	case r.Guarded.Write.Value.Time != 0 && r.m.view.Agreed < core.FormatTransactions:
 		r.Guarded = new(*r.Guarded)
 		r.Guarded.Write.Value.Time = 0
 	}
@@ -206,7 +216,7 @@ func (r *request) obstacle(now core.Now) core.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
 		return core.CodeNoMajority
-	case r.m.view.Agreed < core.FormatTransactions && formatOf(r.Request) == core.FormatTransactions:
+	case r.awaitsFormat():
 		return core.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK
@@ -311,6 +321,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		r.fail(now, out)
 	case !r.awaits(from) || now.Mono >= r.Deadline:
 	case a.Again:
+		r.contended = r.Deadline-now.Mono < transactionPatience
 		r.asked = r.asked[:len(r.asked)-1]
 		r.askNext(now, out)
 	default:
@@ -387,6 +398,7 @@ func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out
 			result.Code = codeOfUnknown(code)
 		}
 	}
+	result.Contended = r.contended && result.Code == core.CodeTimeout
 	m.finish(r.Request, result, out)
 }
 

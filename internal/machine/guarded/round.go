@@ -474,7 +474,7 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	m.counters.Rounds++
 	for _, p := range r.running {
 		if r.next.hold != nil && p.needsValue() {
-			m.block(now, r.key).waitForHold(now, p, r.next.hold, out)
+			m.block(now, r.key).waitForHold(now, p, r.next.hold, r.holdAge(), out)
 			continue
 		}
 		m.noteOutcome(now, p)

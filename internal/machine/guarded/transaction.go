@@ -10,15 +10,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
+// codeHeld is the code of a write that a round has not executed, because the key is held. It never leaves the proposer.
+const codeHeld = core.CodeNotReady
+
+// An encoded hold begins with one of these numbers.
 const (
-	// maxReceiptBytes limits the receipts in a state, so that it fits into core.MaxGuardedStateBytes.
-	maxReceiptBytes = 512 << 10
-
-	// receiptOverhead is more than a receipt, or one of its keys, needs beside the bytes of the keys.
-	receiptOverhead = 16
-
-	// codeHeld is the code of a write that a round has not executed, because the key is held. It never leaves the proposer.
-	codeHeld = core.CodeNotReady
+	noHold = iota
+	smallHold
+	largeHold // needs core.FormatLines
 )
 
 // hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
@@ -27,6 +26,7 @@ type hold struct {
 	last      core.Key
 	lastStamp uint64
 	value     *core.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
+	large     bool               // see core.GuardedStep.Large
 }
 
 // receipt proves that a transaction has committed. It stays in the state of the last key until all holds have ended.
@@ -60,7 +60,7 @@ func (s *state) tryStep(step *core.GuardedStep, value *core.GuardedValue, versio
 	case s.hold != nil || s.stamp != step.Stamp:
 		return false
 	case step.Kind == core.HoldStep:
-		s.hold = &hold{id: step.ID, last: step.Last, lastStamp: step.LastStamp, value: value}
+		s.hold = &hold{id: step.ID, last: step.Last, lastStamp: step.LastStamp, value: value, large: step.Large}
 	case len(step.Held) > 0 && !s.addReceipt(receipt{step.ID, step.Held}):
 		return false
 	default:
@@ -76,7 +76,7 @@ func (s *state) addReceipt(r receipt) bool {
 	for _, other := range s.receipts {
 		size += other.size()
 	}
-	if size > maxReceiptBytes {
+	if size > core.MaxReceiptBytes {
 		return false
 	}
 	s.receipts = append(s.receipts, r)
@@ -84,9 +84,9 @@ func (s *state) addReceipt(r receipt) bool {
 }
 
 func (r receipt) size() int {
-	size := receiptOverhead
+	size := core.ReceiptOverhead
 	for _, key := range r.held {
-		size += receiptOverhead + key.Len()
+		size += core.ReceiptOverhead + key.Len()
 	}
 	return size
 }
@@ -147,8 +147,20 @@ func holdIn(encoded []byte) *hold {
 	return s.hold
 }
 
-// appendTransactions appends the stamp, the time of scripts, the time for which an abort is kept, the receipts and the hold. A part
-// that may be missing follows a 1, or is replaced by a 0.
+// HasLargeTransaction reports whether an encoded state has a hold or a receipt that needs core.FormatLines.
+func HasLargeTransaction(encoded []byte) bool {
+	if !NeedsTransactions(encoded) {
+		return false
+	}
+	s, _ := decodeState(encoded)
+	if s.hold != nil && s.hold.large {
+		return true
+	}
+	return slices.ContainsFunc(s.receipts, func(r receipt) bool { return len(r.held) >= core.SmallTransactionKeys })
+}
+
+// appendTransactions appends the stamp, the time of scripts, the time for which an abort is kept, the receipts and the hold. The
+// value of the hold follows a 1, or is replaced by a 0.
 func (s *state) appendTransactions(b []byte) []byte {
 	b = appendNumbers(b, s.stamp, uint64(s.value.Time), uint64(s.aborted), uint64(len(s.receipts)))
 	for _, r := range s.receipts {
@@ -158,9 +170,13 @@ func (s *state) appendTransactions(b []byte) []byte {
 		}
 	}
 	if s.hold == nil {
-		return appendNumbers(b, 0)
+		return appendNumbers(b, noHold)
 	}
-	b = appendBytes(appendNumbers(b, 1, s.hold.id, s.hold.lastStamp), s.hold.last.Bytes())
+	kind := uint64(smallHold)
+	if s.hold.large {
+		kind = largeHold
+	}
+	b = appendBytes(appendNumbers(b, kind, s.hold.id, s.hold.lastStamp), s.hold.last.Bytes())
 	v := s.hold.value
 	if v == nil {
 		return appendNumbers(b, 0)
@@ -175,17 +191,18 @@ func (d *decoder) transactions(s *state) {
 	s.stamp = d.Uvarint(math.MaxInt64)
 	s.value.Time = int64(d.Uvarint(math.MaxInt64))
 	s.aborted = time.Duration(d.Uvarint(uint64(keepOutcomes)))
-	for n := d.Uvarint(maxReceiptBytes / receiptOverhead); n > 0 && d.Err() == nil; n-- {
+	for n := d.Uvarint(core.MaxReceiptBytes / core.ReceiptOverhead); n > 0 && d.Err() == nil; n-- {
 		r := receipt{id: d.Uvarint(math.MaxUint64)}
 		for n := d.Uvarint(core.MaxTransactionKeys); n > 0 && d.Err() == nil; n-- {
 			r.held = append(r.held, d.key())
 		}
 		s.receipts = append(s.receipts, r)
 	}
-	if d.Uvarint(1) == 0 {
+	kind := d.Uvarint(largeHold)
+	if kind == noHold {
 		return
 	}
-	s.hold = &hold{id: d.Uvarint(math.MaxUint64), lastStamp: d.Uvarint(math.MaxInt64), last: d.key()}
+	s.hold = &hold{id: d.Uvarint(math.MaxUint64), lastStamp: d.Uvarint(math.MaxInt64), last: d.key(), large: kind == largeHold}
 	if d.Uvarint(1) == 1 {
 		s.hold.value = &core.GuardedValue{
 			Type: types.Type(d.Uvarint(uint64(types.MaxType))), Expires: int64(d.Uvarint(math.MaxInt64)),

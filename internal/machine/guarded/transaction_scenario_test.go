@@ -25,26 +25,49 @@ const (
 // transaction is a script that the shipped queue executes at node a, phase by phase. The queue's clock stands still, so that the
 // script never times out.
 type transaction struct {
-	c       *cluster
-	queue   *batch.Across
-	pending []*core.Request
-	result  batch.Result // its code is 0 until the script has ended
+	c         *cluster
+	scheduler *batch.Scheduler
+	attempts  []*batch.Across // they run one after the other
+	pending   []*core.Request
+	result    batch.Result // its code is 0 until the script has ended
 }
 
-func (c *cluster) begin(source string) *transaction { return c.beginWith("x", "y", source) }
+func (c *cluster) begin(source string) *transaction { return c.beginWith(source, "x", "y") }
 
-func (c *cluster) beginWith(first, last, source string) *transaction {
-	c.t.Helper()
+func (c *cluster) beginWith(source string, keys ...string) *transaction {
+	c.starts++
+	limits := batch.Limits{Timeout: time.Second, MaxBytes: 100}
+	x := &transaction{c: c, scheduler: batch.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
+	x.add(source, keys...)
+	x.next()
+	return x
+}
+
+// add gives the scheduler a further script.
+func (x *transaction) add(source string, names ...string) {
 	s, line := script.NewEngine(onekey.NewTable()).Load([]byte(source))
 	if line != "" {
-		c.t.Fatal(line)
+		x.c.t.Fatal(line)
 	}
-	c.starts++
-	keys, limits := [][]byte{[]byte(first), []byte(last)}, batch.Limits{Timeout: time.Second, MaxBytes: 100}
-	x := &transaction{c: c, queue: batch.NewAcross(limits, 1, keys, rand.New(rand.NewPCG(c.starts, 0)))}
-	x.queue.Add(&batch.Job{Command: s.Command(keys, nil, false), Done: func(r batch.Result) { x.result = r }})
-	x.pending, _ = x.queue.Next(x.clock)
-	return x
+	var keys [][]byte
+	for _, name := range names {
+		keys = append(keys, []byte(name))
+	}
+	job := &batch.Job{Command: s.Command(keys, nil, false), Database: 1, Done: func(r batch.Result) { x.result = r }}
+	x.attempts = append(x.attempts, x.scheduler.Add(job)...)
+}
+
+// next sets the pending requests.
+func (x *transaction) next() {
+	for len(x.attempts) > 0 {
+		q := x.attempts[0]
+		x.pending, _ = q.Next(x.clock)
+		x.attempts = append(x.attempts, x.scheduler.Release(q)...)
+		if len(x.pending) > 0 {
+			return
+		}
+		x.attempts = x.attempts[1:]
+	}
 }
 
 func (x *transaction) clock() core.Now { return core.Now{Wall: x.c.Now} }
@@ -73,8 +96,8 @@ func (x *transaction) do(i int) core.Result { return core.Result(*x.c.await(x.se
 
 // answer gives the queue the results of the pending requests.
 func (x *transaction) answer(results ...core.Result) {
-	x.queue.Finish(x.clock(), results)
-	x.pending, _ = x.queue.Next(x.clock)
+	x.attempts[0].Finish(x.clock(), results)
+	x.next()
 }
 
 // step executes the pending requests.

@@ -162,7 +162,7 @@ func TestOverlappingTransactionsTakeTurns(t *testing.T) {
 		for i := range clients {
 			switch x, pair := &clients[i], []string{"xy", "yz", "xz"}[i%3]; {
 			case x.transaction == nil || len(x.pending) == 0:
-				x.transaction = c.beginWith(pair[:1], pair[1:], "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2])")
+				x.transaction = c.beginWith(incrementAll, pair[:1], pair[1:])
 				x.begun++
 			case len(x.replies) < len(x.pending):
 				x.replies = append(x.replies, x.send(len(x.replies)))

@@ -1,7 +1,18 @@
 package core
 
-// MaxTransactionKeys limits the guarded keys of a transaction.
-const MaxTransactionKeys = 128
+const (
+	// MaxTransactionKeys limits the guarded keys of a transaction.
+	MaxTransactionKeys = 1024
+
+	// SmallTransactionKeys is that limit until the members have agreed on FormatLines. A transaction with more keys is large.
+	SmallTransactionKeys = 128
+
+	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into MaxGuardedStateBytes.
+	MaxReceiptBytes = 512 << 10
+
+	// ReceiptOverhead is more than a receipt, or one of its keys, needs beside the bytes of the keys.
+	ReceiptOverhead = 16
+)
 
 // GuardedStep is what a transaction across guarded keys does with one of them. It is immutable, and needs FormatTransactions.
 // The README of package guarded has the protocol.
@@ -16,6 +27,8 @@ type GuardedStep struct {
 	Stamp uint64
 	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
 	Writes bool
+	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it. It needs FormatLines.
+	Large bool
 
 	// The other keys are in the same database.
 	Last      Key    // of HoldStep: the key whose write is the commit

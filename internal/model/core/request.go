@@ -171,6 +171,8 @@ type RangeSum struct {
 type Result struct {
 	Code    Code
 	Outcome Outcome // of a write
+	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
+	Contended bool
 	// Acknowledged and Required are the votes that the request got and needed. If two
 	// layouts are live, they are those of the layout that lacked the most votes. A request that has
 	// succeeded with fewer than it needs had a reduced quorum.

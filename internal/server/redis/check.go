@@ -229,7 +229,7 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 		return c.name, refusal.InTransaction
 	case t.Database == 0 && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
-	case len(seen.keys) > core.MaxTransactionKeys, isTooLargeTransaction(seen.size, seen.scripts):
+	case len(seen.keys) > core.MaxTransactionKeys, isTooLargeTransaction(t.Database, seen.size, seen.scripts):
 		return c.name, refusal.Limit
 	}
 	return "", refusal.None

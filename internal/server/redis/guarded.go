@@ -135,6 +135,8 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
+	case len(cmd.Others) > 0 && !batch.FitsReceipt(cmd.Keys()):
+		c.unsupported(refusal.Limit, tooLongKeys())
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -161,7 +163,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failJob(op, &cmd, &r)
 		} else {
 			then(r.Reply)
 		}

@@ -77,20 +77,36 @@ func TestGuardedKeysInCluster(t *testing.T) {
 
 func TestKeysOfATransactionAreLimited(t *testing.T) {
 	c := connectGuarded(t, startNode(t, nil))
-	const refused = "-ERR a transaction or script can use at most 128 keys; send fewer keys at a time"
+	const refused = "-ERR a transaction or script can use at most 1024 keys; send fewer keys at a time"
 	var keys, pairs []string
-	for i := range 129 {
+	for i := range 1025 {
 		keys, pairs = append(keys, strconv.Itoa(i)), append(pairs, strconv.Itoa(i), "v")
 	}
 	c.want(refused, append([]string{"MSETNX"}, pairs...)...)
 	c.want(":1", append([]string{"MSETNX"}, pairs[2:]...)...)
-	c.want(":128", "DBSIZE")
-	c.want(refused, append([]string{"EVAL", "return 1", "129"}, keys...)...)
+	c.want(":1024", "DBSIZE")
+	c.want(refused, append([]string{"EVAL", "return 1", "1025"}, keys...)...)
 	c.want("+OK", append([]string{"WATCH"}, keys[1:]...)...)
 	c.want(refused, "WATCH", keys[0])
 	c.want("+OK", "MULTI")
 	c.want("+QUEUED", "GET", keys[1])
 	c.want(refused, "GET", keys[0])
+}
+
+// A cache library sets the most keys and bytes that a transaction can have, each key with two commands.
+func TestLargestTransaction(t *testing.T) {
+	c := connectGuarded(t, startNode(t, nil))
+	value := strings.Repeat("v", 4096)
+	c.want("+OK", "MULTI")
+	for i := range 1024 {
+		c.want("+QUEUED", "SET", strconv.Itoa(i), value)
+		c.want("+QUEUED", "EXPIRE", strconv.Itoa(i), "600")
+	}
+	if reply := c.do("EXEC"); strings.Count(reply, "+OK :1") != 1024 {
+		t.Fatalf("EXEC replies %.200s", reply)
+	}
+	c.want(":1024", "DBSIZE")
+	c.want(":4096", "STRLEN", "500")
 }
 
 // The commands of a pipeline take effect in their order, in all databases.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -37,7 +38,7 @@ func watchCommands() []command {
 // transaction has the commands that wait for EXEC.
 type transaction struct {
 	keys     [][]byte // of the commands and of WATCH, each once
-	database uint8    // of the keys
+	database uint8    // of the keys, or else of the latest command
 	selected uint8    // the database of the next command, and of the connection after EXEC
 	commands []onekey.Command
 	uses     map[use]bool // EXEC checks the rights for them again
@@ -122,6 +123,9 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 		t.scripts++
 	}
 	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return onekey.Contains(t.keys, key) })
+	if len(t.keys) == 0 {
+		t.database = c.database
+	}
 	switch t.size += size; {
 	case cmd.Key != nil && len(t.keys) > 0 && c.database != t.database:
 		c.unsupported(refusal.InTransaction, errSecondDatabase)
@@ -132,19 +136,43 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.name) + " after EXEC")
-	case isTooLargeTransaction(t.size, t.scripts):
+	case isTooLargeTransaction(t.database, t.size, t.scripts):
 		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d scripts and %d MiB, of which each command takes %d KiB and its arguments",
-			maxTransactionScripts, maxTransactionBytes>>20, jobBytes>>10))
+			maxTransactionScripts, transactionLimit(t.database)>>20, jobBytes>>10))
 	case !t.reserve(&c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
 	default:
 		t.keys = append(t.keys, added...)
 		for _, key := range cmd.Keys() {
-			t.database = c.database
 			t.uses[use{c.command, string(key)}] = true
 		}
 		t.commands, c.text = append(t.commands, cmd), "QUEUED"
 	}
+}
+
+// transactionLimit returns how many bytes of memory the commands of a transaction can have in a database.
+func transactionLimit(database uint8) int64 {
+	if database == 0 {
+		return maxTransactionBytes
+	}
+	return maxGuardedTransactionBytes
+}
+
+// tooLongKeys returns the error line for keys that batch.FitsReceipt refuses.
+func tooLongKeys() string {
+	return fmt.Sprintf("ERR the names of the keys of a transaction or script can have at most %d KiB together, with %d further bytes for each; "+
+		"send fewer keys at a time", core.MaxReceiptBytes>>10, core.ReceiptOverhead)
+}
+
+// failJob fails the call because the job of a command has failed.
+func (c *call) failJob(op core.Op, cmd *onekey.Command, r *batch.Result) {
+	line := failureOfJob(op, r)
+	if r.Code == core.CodeUnsupported && len(cmd.Others) >= core.SmallTransactionKeys {
+		c.countRefusal(c.command.name, refusal.Limit)
+		line = fmt.Sprintf("ERR a transaction or script can use at most %d keys while a member runs release 0.6 or older; "+
+			"upgrade all nodes, or send fewer keys at a time", core.SmallTransactionKeys)
+	}
+	c.failWith(op, r.Code, line)
 }
 
 // reserve reserves the memory of the commands, and reports whether there was enough. Small transactions need none.

@@ -106,8 +106,8 @@ func hasTooLongScript(name string, args [][]byte) bool {
 	return false
 }
 
-func isTooLargeTransaction(size int64, scripts int) bool {
-	return size > maxTransactionBytes || scripts > maxTransactionScripts
+func isTooLargeTransaction(database uint8, size int64, scripts int) bool {
+	return size > transactionLimit(database) || scripts > maxTransactionScripts
 }
 
 func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }

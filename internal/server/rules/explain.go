@@ -45,6 +45,9 @@ func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
 	switch r.Code {
 	case core.CodeTimeout:
 		message = "a majority of the owners has not answered in time{outcome}"
+		if r.Contended {
+			message = "the request has waited for transactions or other writes of the key until its time was over{outcome}"
+		}
 	case core.CodeQuorum:
 		message = core.CodeNoMajority.Info().Message
 	case core.CodeStorageFull:

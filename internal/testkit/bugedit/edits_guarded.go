@@ -48,8 +48,8 @@ func guardedEdits() packageEdits {
 			{bug.ReceiptUndecided, "onSuccess", condition("a.Code == core.CodeOK", "true")},
 		},
 		"internal/server/redis/batch": {
-			{bug.ReceiptDroppedEarly, "Across.Finish", condition("!failed", "true")},
-			{bug.RerunAfterUnknown, "Across.giveUp", after("q.attempt = nil", "return 0")},
+			{bug.ReceiptDroppedEarly, "Across.Finish", skip("a.cleanUpFailed =")},
+			{bug.RerunAfterUnknown, "Across.giveUp", after("a.enter(ended)", "return 0")},
 			{bug.CommitAnyTime, "attempt.request", skip("q.Guarded.Until =")},
 			{bug.ReadKeysNotHeld, "attempt.step", atStart("if a.phase == holding && !a.writes(i) { return s }")},
 			{bug.ReadKeysNotHeld, "attempt.noteHolds", condition("results[n].Outcome != core.NotWritten", "true")},

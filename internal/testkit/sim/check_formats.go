@@ -119,6 +119,9 @@ func formatOf(m core.Message) core.Format {
 func guardedFormatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose:
+		if m.Step != nil && (m.Step.Large || len(m.Step.Held) >= core.SmallTransactionKeys) {
+			return core.FormatLines
+		}
 		if m.Step != nil || m.Write != nil && (m.Write.Value.Time != 0 || sortedset.Is(m.Write.Value.Type, m.Write.Value.Data)) {
 			return core.FormatTransactions
 		}
@@ -131,7 +134,7 @@ func guardedFormatOf(m core.Message) core.Format {
 			return core.FormatLines
 		}
 	case *core.Accept:
-		if m.UsesReserve {
+		if m.UsesReserve || guarded.HasLargeTransaction(m.State) {
 			return core.FormatLines
 		}
 		if guarded.NeedsTransactions(m.State) {

@@ -16,6 +16,8 @@ type RedisStats struct {
 
 	// These count transactions across keys, and their steps.
 	Across, AcrossUnknown, AcrossFailed uint64
+	Large                               uint64 // among Across
+	Contended                           uint64 // among Across: they had a common key, and had to succeed
 	Reservations                        uint64
 	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
 }
@@ -23,8 +25,8 @@ type RedisStats struct {
 // String lists the counts.
 func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
-		"across keys %d replies, %d unknown, %d failed, %d reservations, %d decisions",
-		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.AcrossUnknown, s.AcrossFailed, s.Reservations, s.Decisions)
+		"across keys %d replies (%d large, %d that had to succeed), %d unknown, %d failed, %d reservations, %d decisions",
+		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.AcrossUnknown, s.AcrossFailed, s.Reservations, s.Decisions)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

@@ -15,7 +15,7 @@ import (
 )
 
 // Clients of Redis use guarded keys of their own. The shipped code executes their commands: packages onekey and script, and
-// a batch.Queue or batch.Across for each process and set of keys. redis_model.go judges the replies.
+// in each process a batch.Scheduler, and a batch.Queue for each key. redis_model.go judges the replies.
 
 const (
 	// redisPause is the longest time between two groups of clients. Those of a group use one key, each for redisActions on
@@ -55,35 +55,30 @@ type redisRun struct {
 
 	keys      [4]*redisKey // in use; every second one has several members
 	all       []*redisKey
-	queues    map[redisQueueName]redisQueue // those with jobs, and those of processes that have crashed
-	serial    int                           // makes values unique
+	crowds    []*redisCrowd
+	nodes     map[*process]*redisNode // of their latest starts
+	serial    int                     // makes values unique
 	busyUntil time.Duration
 	working   bool
 }
 
-type redisQueueName struct {
-	p    *process
-	gen  uint32
-	keys string
+// redisNode is what a batch.Runner has in one start of a process.
+type redisNode struct {
+	p         *process
+	gen       uint32
+	clock     func() core.Now
+	queues    map[string]*batch.Queue // of the keys with jobs
+	scheduler *batch.Scheduler
 }
 
 // redisQueue is a batch.Across or a singleQueue.
 type redisQueue interface {
-	Add(jobs ...*batch.Job)
 	Len() int
-	Next(clock func() core.Now) ([]*core.Request, time.Duration)
 	Finish(now core.Now, results []core.Result) time.Duration
 }
 
 // singleQueue gives a batch.Queue the methods of a batch.Across.
 type singleQueue struct{ *batch.Queue }
-
-func (q singleQueue) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
-	if request, timeout := q.Queue.Next(clock); request != nil {
-		return []*core.Request{request}, timeout
-	}
-	return nil, 0
-}
 
 func (q singleQueue) Finish(now core.Now, results []core.Result) time.Duration {
 	return q.Queue.Finish(now, results[0])
@@ -139,7 +134,7 @@ func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
 	commands := onekey.NewTable()
 	return &redisRun{
 		w: w, send: send, rng: core.Stream(w.plan.Seed, "sim/guarded/redis"), stats: stats,
-		commands: commands, scripts: script.NewEngine(commands), queues: map[redisQueueName]redisQueue{},
+		commands: commands, scripts: script.NewEngine(commands), nodes: map[*process]*redisNode{},
 	}
 }
 
@@ -149,6 +144,9 @@ func (r *redisRun) replaceKeys() {
 		if k.retiredAt == 0 {
 			k.retiredAt = r.w.now
 		}
+	}
+	for _, c := range r.crowds {
+		c.retiredAt = r.w.now
 	}
 }
 
@@ -173,6 +171,9 @@ func (r *redisRun) work() {
 	for range min(1+rng.IntN(maxRedisClients), maxRedisClients-k.clients) {
 		k.clients++
 		r.use(k, pick(rng, usual, w.load.chooseNode(&client{rng: rng})))
+	}
+	if len(r.crowds) < maxCrowds && rng.IntN(crowdShare) == 0 {
+		r.startCrowd(2+rng.IntN(30), rng.IntN(2) == 0)
 	}
 	w.queue.push(w.now+drawTime(rng, redisPause), r.work)
 }
@@ -308,12 +309,12 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
-	job := &batch.Job{Command: r.parse(k, call), Patient: r.rng.IntN(2) == 0}
+	job := &batch.Job{Command: r.parse(k, call), Database: core.DefaultDatabase, Patient: r.rng.IntN(2) == 0}
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
 			r.finish(k, call, job.ReadOnly, &result)
 			if len(job.Others) > 0 {
-				r.countAcross(call.outcome)
+				r.countAcross(job, call.outcome)
 			}
 			done()
 		}
@@ -346,7 +347,7 @@ func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *b
 	r.w.trace.printf(r.w.now, "a client of Redis has %v for %s: %v", result.Code, k.name, call)
 }
 
-func (r *redisRun) countAcross(o redisOutcome) {
+func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 	switch o {
 	case redisUnknown:
 		r.stats.AcrossUnknown++
@@ -354,6 +355,9 @@ func (r *redisRun) countAcross(o redisOutcome) {
 		r.stats.AcrossFailed++
 	case redisReplied:
 		r.stats.Across++
+		if len(job.Others) >= core.SmallTransactionKeys {
+			r.stats.Large++
+		}
 	}
 }
 
@@ -364,37 +368,63 @@ func (r *redisRun) add(p *process, job *batch.Job) {
 		return
 	}
 	job.Arrived = r.w.mono(p)
-	name := redisQueueName{p, p.gen, fmt.Sprintf("%s", job.SortedKeys())}
-	if q := r.queues[name]; q != nil {
-		q.Add(job)
-		return
+	n, key := r.nodeOf(p), string(job.Key)
+	switch {
+	case len(job.Others) > 0:
+		r.stepAcross(n, n.scheduler.Add(job)...)
+	case n.queues[key] != nil:
+		n.queues[key].Add(job)
+	default:
+		n.queues[key] = batch.NewQueue(redisLimits(), job.Database, core.NewKey(key), r.rng)
+		n.queues[key].Add(job)
+		r.step(n, key)
 	}
-	q := r.newQueue(job)
-	r.queues[name] = q
-	q.Add(job)
-	r.step(name, q)
 }
 
-func (r *redisRun) newQueue(job *batch.Job) redisQueue {
-	limits := batch.Limits{Timeout: defaultRequest, MaxBytes: core.MaxGuardedBytes}
-	if len(job.Others) > 0 {
-		return batch.NewAcross(limits, core.DefaultDatabase, job.SortedKeys(), r.rng)
-	}
-	return singleQueue{batch.NewQueue(limits, core.DefaultDatabase, core.NewKey(job.Key), r.rng)}
+func redisLimits() batch.Limits {
+	return batch.Limits{Timeout: defaultRequest, MaxBytes: core.MaxGuardedBytes}
 }
 
-// step executes the next requests of a queue, and goes on until the queue is empty or its process crashes.
-func (r *redisRun) step(name redisQueueName, q redisQueue) {
-	w, p := r.w, name.p
-	clock := func() core.Now { return core.Now{Mono: w.mono(p), Wall: w.wall(p)} }
-	requests, timeout := q.Next(clock)
-	if len(requests) == 0 {
-		delete(r.queues, name)
+// nodeOf returns the queues of a running process.
+func (r *redisRun) nodeOf(p *process) *redisNode {
+	if n := r.nodes[p]; n == nil || n.gen != p.gen {
+		r.nodes[p] = &redisNode{
+			p: p, gen: p.gen, queues: map[string]*batch.Queue{}, scheduler: batch.NewScheduler(redisLimits(), r.rng),
+			clock: func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
+		}
+	}
+	return r.nodes[p]
+}
+
+// step executes the next request for a key, and goes on until its queue is empty.
+func (r *redisRun) step(n *redisNode, key string) {
+	q := n.queues[key]
+	request, timeout := q.Next(n.clock)
+	if request == nil {
+		delete(n.queues, key)
 		return
 	}
+	r.execute(n, singleQueue{q}, []*core.Request{request}, timeout, func() { r.step(n, key) })
+}
+
+// stepAcross executes the next requests of some attempts, and goes on until they and those that follow them have ended.
+func (r *redisRun) stepAcross(n *redisNode, attempts ...*batch.Across) {
+	for _, q := range attempts {
+		n.scheduler.Fill(q)
+		requests, timeout := q.Next(n.clock)
+		r.stepAcross(n, n.scheduler.Release(q)...)
+		if len(requests) > 0 {
+			r.execute(n, q, requests, timeout, func() { r.stepAcross(n, q) })
+		}
+	}
+}
+
+// execute executes requests, gives their results to their queue and calls then, unless the process crashes first.
+func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request, timeout time.Duration, then func()) {
+	w, p := r.w, n.p
 	after := func(d time.Duration, do func()) {
 		w.arriveAt(p, w.now+d, func() {
-			if p.up && p.gen == name.gen {
+			if p.up && p.gen == n.gen {
 				do()
 			}
 		})
@@ -402,7 +432,7 @@ func (r *redisRun) step(name redisQueueName, q redisQueue) {
 	r.sendAll(p, requests, timeout, func(results []core.Result) {
 		after(r.drawWakeTime(requests[0]), func() {
 			jobs := q.Len()
-			after(q.Finish(clock(), results), func() { r.step(name, q) })
+			after(q.Finish(n.clock(), results), then)
 			if jobs-q.Len() > 1 {
 				r.stats.Shared++
 			}
@@ -412,6 +442,9 @@ func (r *redisRun) step(name redisQueueName, q redisQueue) {
 
 // drawWakeTime returns how late a queue gets a result. Some transactions are so slow that others abort or complete them.
 func (r *redisRun) drawWakeTime(q *core.Request) time.Duration {
+	if r.w.healing { // a slow process is a fault too
+		return 0
+	}
 	if q.Guarded.Step != nil && r.rng.IntN(40) == 0 {
 		return drawTime(r.rng, redisStallTime)
 	}
@@ -448,6 +481,12 @@ func (r *redisRun) checkEnd() {
 		}
 		if err := k.judge(); err != nil {
 			r.w.fail("redis", "%v", err)
+		}
+	}
+	r.checkProgress()
+	for _, c := range r.crowds {
+		if !r.checkCrowd(c) {
+			return
 		}
 	}
 }

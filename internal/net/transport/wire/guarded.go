@@ -136,6 +136,7 @@ func encodeStep(s *core.GuardedStep) *dynamov1.ProposedStep {
 	}
 	out := &dynamov1.ProposedStep{
 		Kind: uint32(s.Kind), Id: s.ID, Losses: s.Losses, Stamp: s.Stamp, Writes: s.Writes, Last: s.Last.Bytes(), LastStamp: s.LastStamp,
+		Large: s.Large,
 	}
 	for _, key := range s.Held {
 		out.Held = append(out.Held, key.Bytes())
@@ -204,7 +205,7 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, e
 	case len(in.Held) >= core.MaxTransactionKeys:
 		return nil, fmt.Errorf("a commit has %d held keys; the limit is %d", len(in.Held), core.MaxTransactionKeys-1)
 	}
-	out := &core.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, LastStamp: in.LastStamp}
+	out := &core.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, LastStamp: in.LastStamp}
 	for _, name := range in.Held {
 		key, err := core.ParseKey(name)
 		if err != nil {

@@ -94,6 +94,7 @@ func guardedSamples() []core.Message {
 	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
 	step := &core.GuardedStep{
 		Kind: core.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: core.NewKey("last"), LastStamp: 4, Held: []core.Key{core.NewKey("held")},
+		Large: true,
 	}
 	return []core.Message{
 		&core.Propose{

@@ -1,131 +1,169 @@
 package batch
 
 import (
-	"math/rand/v2"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-// Across is the Queue of the jobs that have the same set of several guarded keys. It runs them as transactions, one attempt after
-// the other; the README of package guarded has the protocol. Its user calls Next, executes all requests at the same time, calls
-// Finish, and repeats that until Next returns none.
+// Across makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
+// package guarded has the protocol. A Scheduler creates it, and says how to run it.
 type Across struct {
 	backlog
-	database uint8
-	keys     []core.Key // sorted
+	queues  []*keyQueue // of the keys of the jobs
+	attempt attempt
+	indexes map[*keyQueue]int // in attempt.keys
+	ran     int               // the number of jobs at the front that have run
 
-	attempt     *attempt        // nil: none is running
-	sent        []*core.Request // by the latest call of Next, without forget
-	used        []int           // the indexes of the keys that the latest attempt has used
-	dropReceipt *core.Request   // drops the latest receipt; it waits for a step that does not need the last key
+	// The following attempts inherit these fields.
+	unused     map[name]bool // the keys that the jobs have named but not used in their latest run; immutable
+	dropBefore time.Duration // Mono; jobs that have arrived earlier end with a timeout
 }
 
-// NewAcross returns the queue of some guarded keys, which SortedKeys has returned.
-func NewAcross(l Limits, database uint8, keys [][]byte, random *rand.Rand) *Across {
-	l.MaxBytes = min(l.MaxBytes, core.MaxGuardedBytes)
-	q := &Across{backlog: backlog{limits: l, random: random}, database: database}
+// FitsReceipt reports whether the last key of a transaction can store the names of its keys. A job must not be added otherwise,
+// because it would hold all keys before its commit fails.
+func FitsReceipt(keys [][]byte) bool {
+	size := 0
 	for _, key := range keys {
-		q.keys = append(q.keys, core.NewKey(key))
+		size += core.ReceiptOverhead + len(key)
 	}
-	return q
+	return size <= core.MaxReceiptBytes
 }
 
-// Next returns the next requests with their timeout, or none if nothing is left to do. The user must set their Arrived.
+// Next returns the next requests with their timeout, or none if the attempt has ended. The user must set their Arrived.
 func (q *Across) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
-	q.sent = nil
-	for len(q.sent) == 0 && (q.attempt != nil || len(q.jobs) > 0) {
-		q.advance(clock)
+	a := &q.attempt
+	for !a.isDecided() {
+		switch now := clock(); {
+		case q.hasLateJob(now):
+			q.dropLateJobs(now)
+			a.abandon()
+		case a.phase == beginning:
+			q.begin(now)
+		case a.phase == running:
+			q.run(clock, now)
+		default:
+			return a.nextRequests(), q.left(now, q.jobs[0])
+		}
 	}
-	requests, timeout := q.sent, q.limits.Timeout
-	if q.dropReceipt != nil && (q.attempt == nil || q.attempt.phase > running) {
-		requests, q.dropReceipt = append(requests, q.dropReceipt), nil
-	}
-	if len(q.jobs) > 0 {
-		timeout = max(q.left(clock(), q.jobs[0]), q.limits.Timeout/lateShare)
-	}
-	return requests, timeout
+	return a.nextRequests(), q.limits.Timeout
 }
 
-// advance does what needs no request, or sets the requests of the present phase.
-func (q *Across) advance(clock func() core.Now) {
-	switch a, now := q.attempt, clock(); {
-	case a != nil && a.phase >= installing:
-		q.sent = a.requests()
-	case q.isLate(now):
+func (q *Across) hasLateJob(now core.Now) bool {
+	return len(q.jobs) > 0 && (q.isLate(now) || q.jobs[0].Arrived < q.dropBefore)
+}
+
+// dropLateJobs ends the jobs that have too little time left.
+func (q *Across) dropLateJobs(now core.Now) {
+	if q.isLate(now) {
+		q.noteTimeout(now)
+	}
+	for q.hasLateJob(now) {
 		q.endLate(core.NotExecuted(core.CodeTimeout))
-		q.endAttempt(releasing)
-	case a == nil:
-		q.begin(now)
-	case a.phase == running:
-		q.run(clock, now)
-	default:
-		q.sent = a.requests()
 	}
 }
 
-// begin begins an attempt. After a loss, it first reserves the keys that the previous attempt has used.
+// noteTimeout gives up the jobs that have used half of their time, because an earlier one has timed out. If more jobs arrive than
+// the keys can take, each further attempt would otherwise begin with an almost late job, and none would reach its commit.
+func (q *Across) noteTimeout(now core.Now) { q.dropBefore = now.Mono - q.limits.Timeout/2 }
+
+// begin begins the attempt. After a loss, it first reserves the keys that the jobs will probably use.
 func (q *Across) begin(now core.Now) {
-	a := &attempt{
-		id: q.random.Uint64(), database: q.database, keys: q.keys, phase: reading, began: now.Mono, jobs: len(q.jobs),
-		losses: q.jobs[0].losses, // no later job has lost more often
+	a := &q.attempt
+	*a = attempt{id: q.random.Uint64(), database: q.jobs[0].Database, began: now.Mono, until: core.Never}
+	for _, j := range q.jobs {
+		a.losses = max(a.losses, j.losses)
 	}
-	if a.losses > 0 && len(q.used) > 0 {
-		a.phase, a.used = reserving, q.used
+	q.sortKeys()
+	q.indexes = make(map[*keyQueue]int, len(q.queues))
+	for i, k := range q.queues {
+		q.indexes[k] = i
+		a.keys = append(a.keys, core.NewKey(k.name.key))
+		if a.losses > 0 && !q.unused[k.name] {
+			a.used = append(a.used, i)
+		}
 	}
-	q.attempt = a
+	a.enter(reserving)
 }
+
+// sortKeys puts the keys that most jobs share first, and otherwise orders them by name. The attempt holds its first key alone,
+// so it usually loses before it has held any other.
+func (q *Across) sortKeys() {
+	jobs := make(map[*keyQueue]int, len(q.queues))
+	for _, j := range q.jobs {
+		for _, k := range j.queues {
+			jobs[k]++
+		}
+	}
+	slices.SortFunc(q.queues, func(a, b *keyQueue) int {
+		return cmp.Or(cmp.Compare(jobs[b], jobs[a]), cmp.Compare(a.name.key, b.name.key))
+	})
+}
+
+func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 
 // run runs some jobs at the front of the queue on what the attempt has read.
 func (q *Across) run(clock func() core.Now, now core.Now) {
-	a, env := q.attempt, newEnv(now.Wall, q.limits.MaxBytes, q.random)
+	a := &q.attempt
+	env := newEnv(now.Wall, q.limits.MaxBytes, q.random)
 	a.prepareValues(now)
-	a.jobs = 0
 	for _, j := range q.jobs {
-		if a.jobs > 0 && clock().Mono-now.Mono > maxApplyTime {
+		q.runJob(j, env)
+		q.ran++
+		if clock().Mono-now.Mono > maxApplyTime || a.writtenBytes() > maxWrittenBytes {
 			break
 		}
-		if a.values.Size() > onekey.MaxValuesBytes {
-			j.reply = onekey.TooLargeValues()
-		} else {
-			j.reply = a.values.Run(&j.Command, env)
+	}
+	q.unused = map[name]bool{}
+	for i, k := range q.queues {
+		if !a.values[i].Used {
+			q.unused[k.name] = true
 		}
-		a.jobs++
 	}
 	a.plan()
-	if q.used = a.used; len(a.used) == 0 {
+	if a.isDecided() { // the jobs have used no key
 		q.reply(core.NotExecuted(core.CodeOK))
+	}
+}
+
+// runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
+func (q *Across) runJob(j *Job, env onekey.Env) {
+	own := make(onekey.Values, len(j.queues))
+	for i, k := range j.queues {
+		own[i] = q.attempt.values[q.indexes[k]]
+	}
+	if own.Size() > onekey.MaxValuesBytes {
+		j.reply = onekey.TooLargeValues()
+		return
+	}
+	j.reply = own.Run(&j.Command, env)
+	for i, k := range j.queues {
+		q.attempt.values[q.indexes[k]] = own[i]
 	}
 }
 
 // Finish takes the results of the requests in their order, and ends the jobs that they decide. It returns the pause before the
 // next call of Next.
 func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
-	a := q.attempt
-	if a == nil {
-		return 0 // if the receipt has stayed, the sweeper drops it
-	}
-	results = results[:len(q.sent)]
+	a := &q.attempt
 	failure, failed := firstFailure(results)
-	if a.phase >= installing {
-		// The receipt is the only proof of the commit, so it stays unless all holds have certainly ended. A reader of
-		// a remaining hold would find no receipt, and drop that key's new value.
-		if a.phase == installing && !failed {
-			q.dropReceipt = a.request(a.last(), core.GuardedStep{Kind: core.DropReceiptStep})
+	if a.isDecided() {
+		if failed {
+			a.cleanUpFailed = true
 		}
-		q.attempt = nil
+		a.advance()
 		return 0
 	}
-	q.noteResult(failure.Code)
+	q.noteResult(now, &failure)
 	a.noteHolds(results)
 	switch {
 	case failed:
-		return q.giveUp(now, failure)
+		return q.giveUp(now, failure, a.keysWith(failure.Code, results))
 	case a.lacksReceiptSpace(results):
-		return q.giveUp(now, core.NotExecuted(core.CodeOverloaded))
+		return q.giveUp(now, core.NotExecuted(core.CodeOverloaded), a.asked)
 	case a.hasLost(results):
 		q.lose(now)
 	default:
@@ -142,63 +180,85 @@ func firstFailure(results []core.Result) (r core.Result, found bool) {
 	return r, false
 }
 
-// proceed ends a phase whose requests have all succeeded.
+// proceed goes on after requests that have all succeeded.
 func (q *Across) proceed(results []core.Result) {
-	switch a := q.attempt; a.phase {
-	case reserving:
-		a.phase = reading
-	case reading:
-		a.phase, a.until = running, core.Never
-		for i, r := range results {
-			a.read = append(a.read, *r.Guarded)
-			a.until = min(a.until, q.sent[i].Arrived+id.MaxMessageAge)
+	a := &q.attempt
+	switch {
+	case a.phase == reading:
+		a.noteReads(results)
+		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
+		if a.isLarge() && a.readBytes > onekey.MaxValuesBytes {
+			q.refuseAll(onekey.TooLargeValues())
+			return
 		}
-	case holding:
-		if len(a.held) == len(a.used)-1 {
-			a.phase = committing
-		}
-	case checking:
+	case a.phase == checking && len(a.remaining) == 0:
+		// The values have existed together only if all keys are unchanged, and not just those of the latest requests.
 		q.reply(core.NotExecuted(core.CodeOK))
-	case committing:
+	case a.phase == committing:
 		q.reply(results[0])
-	case running, installing, releasing:
 	}
+	a.advance()
 }
 
-// reply ends the jobs of the attempt with their replies.
-func (q *Across) reply(r core.Result) {
-	q.end(q.attempt.jobs, Result{Result: r})
-	q.endAttempt(installing)
+// reply ends the jobs that have run with their replies.
+func (q *Across) reply(r core.Result) { q.end(q.ran, Result{Result: r}) }
+
+// refuseAll ends the attempt, and all jobs with one reply.
+func (q *Across) refuseAll(reply onekey.Reply) {
+	for _, j := range q.jobs {
+		j.reply = reply
+	}
+	q.end(len(q.jobs), Result{Result: core.NotExecuted(core.CodeOK)})
+	q.attempt.abandon()
 }
 
-// lose ends an attempt because another write has come first. Its jobs run again.
+// lose ends the attempt because another write has come first. Its jobs run again.
 func (q *Across) lose(now core.Now) {
-	if q.jobs[0].losses > 0 {
+	if q.attempt.losses > 0 {
 		q.lostAt = now.Mono
 	}
-	for _, j := range q.jobs[:q.attempt.jobs] {
+	for _, j := range q.jobs {
 		j.losses++
 	}
-	q.endAttempt(releasing)
+	if !q.hasLateJob(now) {
+		// The next attempt takes over the reservations. If they ended in between, the writes that wait would come first again.
+		q.attempt.reserved = nil
+	}
+	q.attempt.abandon()
 }
 
-// giveUp ends an attempt whose request has failed. If it may have committed, its holds stay until the last key is asked.
-func (q *Across) giveUp(now core.Now, r core.Result) time.Duration {
-	a := q.attempt
+// giveUp ends the attempt because the requests for some keys have failed. It returns the pause before the next call of Next.
+func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Duration {
+	a := &q.attempt
+	if r.Code == core.CodeTimeout {
+		q.noteTimeout(now)
+	}
 	if a.phase == committing && r.Outcome == core.Unknown {
-		// The jobs fail and do not run again. If the commit has succeeded, a second run would apply them twice.
-		q.attempt = nil
-		return q.fail(now, a.jobs, r)
+		// The commit may have succeeded. So the holds stay until somebody asks the last key, and all jobs that have run
+		// fail, also those without that key. A second run would apply them twice.
+		a.enter(ended)
+		return q.fail(now, q.ran, r)
 	}
-	q.endAttempt(releasing)
-	return q.failRead(now, a.jobs, r)
+	a.abandon()
+	if r.Code == core.CodeTimeout {
+		return q.failRead(now, 1, r)
+	}
+	return q.failJobsWith(now, failedKeys, r)
 }
 
-// endAttempt ends the attempt, if there is one. It first ends its holds in a last phase.
-func (q *Across) endAttempt(last phase) {
-	if q.attempt != nil && len(q.attempt.held) > 0 {
-		q.attempt.phase = last
-	} else {
-		q.attempt = nil
+// failJobsWith fails the jobs that have one of some keys. The others run again, because their own keys may work.
+func (q *Across) failJobsWith(now core.Now, keys []int, r core.Result) time.Duration {
+	hasFailed := func(k *keyQueue) bool { return slices.Contains(keys, q.indexes[k]) }
+	var failing, others []*Job
+	for _, j := range q.jobs {
+		if slices.ContainsFunc(j.queues, hasFailed) {
+			failing = append(failing, j)
+		} else {
+			others = append(others, j)
+		}
 	}
+	q.jobs = slices.Concat(failing, others)
+	pause := q.failRead(now, len(failing), r)
+	q.sortJobs() // patient jobs may have stayed
+	return pause
 }

@@ -5,44 +5,86 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-// attempt is one try of an Across to execute some jobs. It names keys by their indexes.
+const (
+	// maxStepsAtOnce limits the requests that an attempt has at the same time. Its writes skip the node's admission, and more of
+	// them would delay each other until they ask further proposers, whose rounds then compete.
+	maxStepsAtOnce = 256
+
+	// maxWrittenBytes is the size of the new values after which no further job runs in an attempt, so that its holds stay short.
+	maxWrittenBytes = 1 << 20
+)
+
+// attempt has the steps of an Across, and knows nothing about jobs. It names keys by their indexes.
 type attempt struct {
 	id       uint64
 	database uint8
 	keys     []core.Key
 	losses   uint32
-	jobs     int // the number of jobs at the front of the queue that it serves
-	phase    phase
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
 
-	read   []core.GuardedValue // with their stamps
-	values onekey.Values       // after the jobs
-	used   []int               // ascending; before the jobs have run, the keys that it reserves
-	held   []int               // the keys that may have a hold
+	phase     phase
+	remaining []int           // the keys that have not got their request of this phase
+	asked     []int           // the keys of sent
+	sent      []*core.Request // the latest requests
+
+	read      []core.GuardedValue // with their stamps
+	readBytes int                 // of their data
+	values    onekey.Values       // after the jobs
+
+	// These are ascending.
+	used     []int // before the jobs have run, the keys that it reserves
+	reserved []int // the keys that may have a reservation
+	held     []int // the keys that may have a hold
+
+	cleanUpFailed bool // a request has failed after the attempt was decided
 }
 
 // phase says what an attempt does next.
 type phase uint8
 
 const (
-	reserving  phase = iota // after a loss, it keeps others from its keys, and waits for their holds
-	reading                 // all keys
-	running                 // the jobs
-	checking                // the jobs have written nothing, so it only reads the stamps again
-	holding                 // the first used key, and then all others but the last
-	committing              // it writes the last used key
-	installing              // it ends the holds with their values
-	releasing               // it ends the holds without them
+	beginning  phase = iota
+	reserving        // after a loss, it keeps others from its keys, and waits for their holds
+	reading          // all keys
+	running          // the jobs
+	checking         // the jobs have written nothing, so it only reads the stamps again
+	holding          // the used keys but the last one
+	committing       // it writes the last used key
+	installing       // it ends the holds with their values
+	dropping         // the receipt
+	releasing        // it ends the holds without their values, and the reservations
+	ended
 )
+
+// isDecided reports whether the attempt has nothing left to do for its jobs.
+func (a *attempt) isDecided() bool { return a.phase > committing }
+
+func (a *attempt) isLarge() bool { return len(a.keys) > core.SmallTransactionKeys }
 
 func (a *attempt) last() int { return a.used[len(a.used)-1] }
 
 func (a *attempt) writes(i int) bool { return !onekey.Same(a.read[i], a.values[i].GuardedValue) }
+
+func (a *attempt) isReserved(i int) bool {
+	_, found := slices.BinarySearch(a.reserved, i)
+	return found
+}
+
+// writtenBytes returns the size of the values that the jobs have changed.
+func (a *attempt) writtenBytes() (n int) {
+	for i := range a.values {
+		if a.writes(i) {
+			n += len(a.values[i].Data)
+		}
+	}
+	return n
+}
 
 // prepareValues sets the values on which the jobs run. Reserved keys count as used, because the next step ends their reservation.
 func (a *attempt) prepareValues(now core.Now) {
@@ -50,7 +92,7 @@ func (a *attempt) prepareValues(now core.Now) {
 		if v.Left != 0 {
 			v.Left = max(1, v.Left-(now.Mono-a.began))
 		}
-		a.values = append(a.values, onekey.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: slices.Contains(a.used, i), LeftWhenRead: a.read[i].Left})
+		a.values = append(a.values, onekey.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: a.isReserved(i), LeftWhenRead: a.read[i].Left})
 	}
 }
 
@@ -62,18 +104,46 @@ func (a *attempt) plan() {
 			a.used = append(a.used, i)
 		}
 	}
-	switch {
-	case !slices.ContainsFunc(a.used, a.writes):
-		a.phase = checking
-	case len(a.used) == 1:
-		a.phase = committing
-	default:
-		a.phase = holding
+	if slices.ContainsFunc(a.used, a.writes) {
+		a.enter(holding)
+	} else {
+		a.enter(checking)
 	}
 }
 
-// targets returns the keys that get a request in the present phase. The first hold goes alone, so that one of two attempts with
-// the same keys loses before it holds any.
+// abandon ends an attempt that has certainly not committed.
+func (a *attempt) abandon() { a.enter(releasing) }
+
+// enter begins a phase, or the following one if it needs no request.
+func (a *attempt) enter(p phase) {
+	a.phase = p
+	a.remaining = a.targets()
+	a.advance()
+}
+
+// advance begins the next phase if all keys have had their request of the present one.
+func (a *attempt) advance() {
+	if len(a.remaining) > 0 {
+		return
+	}
+	switch a.phase {
+	case reserving:
+		a.enter(reading)
+	case reading:
+		a.enter(running)
+	case holding:
+		a.enter(committing)
+	case committing:
+		a.enter(installing)
+	case installing:
+		a.enter(dropping)
+	case checking, dropping, releasing:
+		a.enter(ended)
+	case beginning, running, ended:
+	}
+}
+
+// targets returns the keys that get a request in the present phase.
 func (a *attempt) targets() (keys []int) {
 	switch a.phase {
 	case reading:
@@ -83,32 +153,50 @@ func (a *attempt) targets() (keys []int) {
 	case reserving, checking:
 		return a.used
 	case holding:
-		if len(a.held) == 0 {
-			return a.used[:1]
-		}
-		return a.used[1 : len(a.used)-1]
+		return a.used[:len(a.used)-1]
 	case committing:
 		return []int{a.last()}
-	case installing, releasing:
+	case installing:
 		return a.held
-	case running:
+	case dropping:
+		// The receipt is the only proof of the commit, so it stays unless all holds have certainly ended. A reader of
+		// a remaining hold would find no receipt, and drop that key's new value.
+		if len(a.held) > 0 && !a.cleanUpFailed {
+			return []int{a.last()}
+		}
+	case releasing:
+		keys = slices.Concat(a.held, a.reserved)
+		slices.Sort(keys)
+		return slices.Compact(keys)
+	case beginning, running, ended:
 	}
 	return keys
 }
 
-// requests returns the requests of the present phase.
-func (a *attempt) requests() (all []*core.Request) {
-	for _, i := range a.targets() {
-		all = append(all, a.request(i, a.step(i)))
+// nextRequests returns the next requests of the present phase.
+func (a *attempt) nextRequests() []*core.Request {
+	n := min(len(a.remaining), maxStepsAtOnce)
+	if a.phase == holding && len(a.held) == 0 {
+		// The first hold goes alone, so that one of two attempts with the same keys loses before it holds any.
+		n = 1
 	}
-	return all
+	a.asked = a.remaining[:n]
+	a.remaining = a.remaining[n:]
+	if a.phase == reserving {
+		a.reserved = append(a.reserved, a.asked...)
+	}
+	a.sent = nil
+	for _, i := range a.asked {
+		a.sent = append(a.sent, a.request(i, a.step(i)))
+	}
+	return a.sent
 }
 
 // step returns what the present phase does with a key.
 func (a *attempt) step(i int) (s core.GuardedStep) {
 	switch a.phase {
 	case reserving, reading:
-		if slices.Contains(a.used, i) {
+		if a.isReserved(i) {
 			s.Losses = a.losses
 		}
 	case holding:
@@ -122,9 +210,11 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 		}
 	case installing:
 		s.Kind = core.InstallStep
+	case dropping:
+		s.Kind = core.DropReceiptStep
 	case releasing:
 		s.Kind = core.ReleaseStep
-	case running, checking:
+	case beginning, running, checking, ended:
 	}
 	return s
 }
@@ -132,6 +222,7 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 // request returns the request for a step.
 func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 	s.ID = a.id
+	s.Large = a.isLarge()
 	q := &core.Request{Op: core.OpGuardedWrite, Key: a.keys[i], Guarded: &core.Guarded{Database: a.database, Step: &s}}
 	if s.Kind == core.ReadStep {
 		q.Op = core.OpGuardedGet
@@ -150,19 +241,39 @@ func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 	return q
 }
 
-// noteHolds notes which keys may have a hold after the requests of the present phase.
+// noteReads keeps the values that the latest requests have read.
+func (a *attempt) noteReads(results []core.Result) {
+	for n, r := range results {
+		a.read = append(a.read, *r.Guarded)
+		a.readBytes += len(r.Guarded.Data)
+		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
+	}
+}
+
+// noteHolds notes which keys may have a hold after the latest requests.
 func (a *attempt) noteHolds(results []core.Result) {
-	for n, i := range a.targets() {
+	for n, i := range a.asked {
 		if a.phase == holding && results[n].Outcome != core.NotWritten {
 			a.held = append(a.held, i)
 		}
 	}
 }
 
+// keysWith returns the keys whose latest request has ended with a code.
+func (a *attempt) keysWith(code core.Code, results []core.Result) (keys []int) {
+	for n, i := range a.asked {
+		if results[n].Code == code {
+			keys = append(keys, i)
+		}
+	}
+	return keys
+}
+
 // hasLost reports whether a key has changed since the attempt has read it.
 func (a *attempt) hasLost(results []core.Result) bool {
 	for n, r := range results {
-		if r.Code == core.CodeConditionFailed || a.phase == checking && r.Guarded.Stamp != a.read[a.used[n]].Stamp {
+		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[a.asked[n]].Stamp
+		if hasNewStamp || r.Code == core.CodeConditionFailed {
 			return true
 		}
 	}

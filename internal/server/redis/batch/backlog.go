@@ -37,8 +37,14 @@ type backlog struct {
 	jobs  []*Job // in the order of their arrival
 	fresh int    // the number of jobs at the front that can be answered from what the latest request has found
 
-	unanswered bool          // that request has timed out
-	lostAt     time.Duration // Mono at which writes have last kept losing
+	history
+}
+
+// history is what the latest requests say about the next pause, and about the reason for a timeout.
+type history struct {
+	unanswered bool          // the latest request has timed out, and has not waited for other writes
+	answeredAt time.Duration // Mono at which a request has last ended in another way
+	lostAt     time.Duration // Mono at which writes have last kept losing, or have waited for others
 	pause      time.Duration // the latest one; 0: the node has accepted the latest request
 }
 
@@ -59,8 +65,15 @@ func (q *backlog) isLate(now core.Now) bool {
 }
 
 // noteResult notes how the latest request has ended.
-func (q *backlog) noteResult(code core.Code) {
-	if q.unanswered = code == core.CodeTimeout; code != core.CodeOverloaded {
+func (q *backlog) noteResult(now core.Now, r *core.Result) {
+	q.unanswered = r.Code == core.CodeTimeout && !r.Contended
+	if !q.unanswered {
+		q.answeredAt = now.Mono
+	}
+	if r.Contended {
+		q.lostAt = now.Mono
+	}
+	if r.Code != core.CodeOverloaded {
 		q.pause = 0
 	}
 }
@@ -99,10 +112,11 @@ func (q *backlog) fail(now core.Now, n int, r core.Result) time.Duration {
 
 // delay returns what has used up the time of the first job. Losses count if they went on for more than half of it.
 func (q *backlog) delay() Delay {
+	halfTime := q.jobs[0].Arrived + q.limits.Timeout/2
 	switch {
-	case q.lostAt > q.jobs[0].Arrived+q.limits.Timeout/2:
+	case q.lostAt > halfTime:
 		return OtherWrites
-	case q.unanswered:
+	case q.unanswered && q.answeredAt <= halfTime: // a later request had too little time to show that the owners fail
 		return Owners
 	}
 	return SlowCommands

@@ -11,7 +11,8 @@
 // of the write, whose condition proves that the batch began with the right value. So a batch may begin with a guess. If
 // the batch changes nothing, it needs a value that was stored at some moment after the command had arrived.
 //
-// Commands with several guarded keys have an Across in place of the Queue, one for each set of keys.
+// Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
+// transaction.
 //
 // In database 0, an Ordinary takes the place of the Queue, for transactions, conditions and scripts.
 package batch

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,9 +23,15 @@ type Job struct {
 
 	reply  onekey.Reply // of the latest try
 	losses uint32       // tries whose write has lost
+
+	// The Scheduler sets these fields of a job with several keys.
+	serial uint64      // grows with each job
+	queues []*keyQueue // one for each key
 }
 
-// SortedKeys returns the keys of the job, in the order in which transactions hold them.
+func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
+
+// SortedKeys returns the keys of the job, in the order of their names.
 func (j *Job) SortedKeys() [][]byte {
 	keys := j.Keys()
 	slices.SortFunc(keys, bytes.Compare)
@@ -45,6 +52,6 @@ type Delay uint8
 // The delays.
 const (
 	Owners       Delay = iota // a majority of them has not answered
-	OtherWrites               // they came first again and again, before this job or those in front of it
+	OtherWrites               // they came first again and again, or have held a key, before this job or those in front of it
 	SlowCommands              // the job and those in front of it took long, although their requests were answered
 )

@@ -178,7 +178,7 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Reques
 
 // Finish is as Queue.Finish.
 func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
-	q.noteResult(r.Code)
+	q.noteResult(now, &r)
 	q.fresh = 0
 	switch {
 	case q.fetching:

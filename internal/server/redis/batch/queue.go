@@ -136,7 +136,7 @@ func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, t
 
 // Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.
 func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
-	q.noteResult(r.Code)
+	q.noteResult(now, &r)
 	if q.sent.written == 0 {
 		return q.finishRead(now, r)
 	}

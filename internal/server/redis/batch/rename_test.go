@@ -15,8 +15,7 @@ func TestSlowRenameKeepsTheTTL(t *testing.T) {
 	const left = 2 * time.Second
 	rename, _ := onekey.NewTable()["rename"].Parse(bytes.Fields([]byte("rename old new")))
 	job := &Job{Command: rename, Done: func(Result) {}}
-	q := NewAcross(Limits{Timeout: time.Minute, MaxBytes: 100}, 1, job.SortedKeys(), newRandom())
-	q.Add(job)
+	q := NewScheduler(Limits{Timeout: time.Minute, MaxBytes: 100}, newRandom()).Add(job)[0]
 	for now := (core.Now{}); now.Mono < 5*time.Second; {
 		requests, _ := q.Next(func() core.Now { return now })
 		var results []core.Result

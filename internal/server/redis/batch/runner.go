@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -17,50 +16,44 @@ type Options struct {
 	Do func(q *core.Request, timeout time.Duration) core.Result
 }
 
-// Runner gives each key that has jobs a Queue and a goroutine. It is safe for concurrent use.
+// Runner gives each key that has jobs a Queue and a goroutine, and each Across a goroutine. It is safe for concurrent use.
 type Runner struct {
 	options Options
 	began   time.Time
 	running sync.WaitGroup
 
-	mu      sync.Mutex
-	waiting map[name][]*Job // has an entry for each key with a goroutine
+	mu        sync.Mutex
+	waiting   map[name][]*Job // has an entry for each key with a goroutine
+	scheduler *Scheduler
 }
 
-// name identifies a key, or a set of keys.
+// name identifies a key.
 type name struct {
 	database uint8
 	key      string
-	several  bool
-}
-
-func nameOf(j *Job) name {
-	if len(j.Others) > 0 {
-		return name{j.Database, fmt.Sprintf("%q", j.SortedKeys()), true}
-	}
-	return name{j.Database, string(j.Key), false}
 }
 
 // New returns a Runner.
 func New(o Options) *Runner {
-	return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}}
+	return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}, scheduler: NewScheduler(o.Limits, newRandom())}
 }
 
-// Add starts jobs, whose keys must be valid. Jobs for one key take effect in the order in which they were added, and those of
+// Add starts jobs, whose keys must be valid. Jobs with the same keys take effect in the order in which they were added, and those of
 // one call can share a write. The caller limits their number.
 func (r *Runner) Add(jobs ...*Job) {
 	now := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, j := range jobs {
-		n := nameOf(j)
+		j.Arrived = now
+		if len(j.Others) > 0 {
+			r.startAttempts(r.scheduler.Add(j))
+			continue
+		}
+		n := name{j.Database, string(j.Key)}
 		earlier, hasGoroutine := r.waiting[n]
-		j.Arrived, r.waiting[n] = now, append(earlier, j)
-		switch {
-		case hasGoroutine:
-		case n.several:
-			r.running.Go(func() { r.runAcross(n, j.SortedKeys()) })
-		default:
+		r.waiting[n] = append(earlier, j)
+		if !hasGoroutine {
 			r.running.Go(func() { r.run(n) })
 		}
 	}
@@ -75,15 +68,10 @@ func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
 // Wait waits until all jobs have ended.
 func (r *Runner) Wait() { r.running.Wait() }
 
-// jobList is any queue.
-type jobList interface {
-	Add(jobs ...*Job)
-	Len() int
-}
-
 // queue is a Queue or an Ordinary.
 type queue interface {
-	jobList
+	Add(jobs ...*Job)
+	Len() int
 	Next(clock func() core.Now) (*core.Request, time.Duration)
 	Finish(now core.Now, r core.Result) time.Duration
 }
@@ -98,7 +86,7 @@ func (r *Runner) newQueue(n name) queue {
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
 	q := r.newQueue(n)
-	for r.take(n, q, false) {
+	for r.take(n, q) {
 		request, timeout := q.Next(r.now)
 		if request == nil {
 			continue
@@ -110,13 +98,27 @@ func (r *Runner) run(n name) {
 	}
 }
 
-// runAcross is run for a set of keys.
-func (r *Runner) runAcross(n name, keys [][]byte) {
-	q := NewAcross(r.options.Limits, n.database, keys, newRandom())
-	for busy := true; r.take(n, q, busy); {
-		requests, timeout := q.Next(r.now)
-		if busy = len(requests) > 0; !busy {
-			continue
+func (r *Runner) startAttempts(attempts []*Across) {
+	for _, q := range attempts {
+		r.running.Go(func() { r.runAcross(q) })
+	}
+}
+
+// runAcross executes an attempt until it has ended, and starts those that follow it.
+func (r *Runner) runAcross(q *Across) {
+	for {
+		r.mu.Lock()
+		r.scheduler.Fill(q)
+		r.mu.Unlock()
+
+		requests, timeout := q.Next(r.now) // without the lock, because it runs and ends jobs
+
+		r.mu.Lock()
+		r.startAttempts(r.scheduler.Release(q))
+		r.mu.Unlock()
+
+		if len(requests) == 0 {
+			return
 		}
 		results := r.doAll(requests, timeout)
 		if pause := q.Finish(r.now(), results); pause > 0 {
@@ -137,12 +139,11 @@ func (r *Runner) doAll(requests []*core.Request, timeout time.Duration) []core.R
 	return results
 }
 
-// take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs, and is not busy with earlier ones.
-// Then its goroutine must end.
-func (r *Runner) take(n name, q jobList, busy bool) bool {
+// take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs. Then its goroutine must end.
+func (r *Runner) take(n name, q queue) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.Add(r.waiting[n]...); q.Len() == 0 && !busy {
+	if q.Add(r.waiting[n]...); q.Len() == 0 {
 		delete(r.waiting, n)
 		return false
 	}

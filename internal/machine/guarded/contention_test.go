@@ -1,0 +1,162 @@
+package guarded
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	incrementAll = "for _, key in ipairs(KEYS) do redis.call('incr', key) end"
+
+	// manyKeys is more than an attempt asks at a time.
+	manyKeys = 300
+)
+
+// beginLarge begins a script for manyKeys keys, from k000 on, and for x and y, which come last.
+func (c *cluster) beginLarge(source string) *transaction {
+	keys := []string{"x", "y"}
+	for i := range manyKeys {
+		keys = append(keys, fmt.Sprintf("k%03d", i))
+	}
+	return c.beginWith(source, keys...)
+}
+
+// timeOfRead returns how long a read of a key takes.
+func (c *cluster) timeOfRead(key string) time.Duration {
+	began := c.Now
+	c.await(c.at(key).get())
+	return c.Now - began
+}
+
+func TestAbandonedHoldsCostOneWait(t *testing.T) {
+	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1"} {
+		c := newCluster(t, "abc")
+		c.beginWith(incrementAll, "v", "w", "x", "y").before(kind)
+		if first, further := c.timeOfRead("v"), c.timeOfRead("w")+c.timeOfRead("x"); first < transactionPatience || further > 0 {
+			t.Errorf("step %d: the first read takes %v, and the further ones %v", kind, first, further)
+		}
+		c.want(want, want)
+	}
+}
+
+// A read shares the round that adds a hold to an old state.
+func TestNewHoldLacksTheAgeOfItsKey(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.at("x").set("abc", value("1"))
+	c.begin(incrementBoth).before(core.HoldStep).send(0)
+	read := c.get()
+	c.run("abc", transactionPatience/2)
+	if read.Code != 0 {
+		t.Errorf("the read has aborted the transaction, and ends with %v", read.Code)
+	}
+}
+
+func TestReadersWaitLongerForALargeTransaction(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.beginLarge(incrementAll).before(core.CommitStep)
+	if took := c.timeOfRead("x"); took < largePatience || took > largePatience+2*maxHold {
+		t.Errorf("a read takes %v", took)
+	}
+}
+
+func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.HoldStep)
+	c.at("x").set("abc", value("5"))
+	x.before(core.ReadStep).answer(x.do(0), core.NotExecuted(core.CodeTimeout))
+	write := c.at("x").write("a", core.GuardedWrite{})
+	c.Deliver(among("abc"))
+	if write.Code != 0 {
+		t.Fatal("the key is not reserved")
+	}
+	if r := x.finish(); r.Code != core.CodeTimeout || !write.won() {
+		t.Errorf("the transaction ends with %v, and the write with %v", r.Code, write.Code)
+	}
+}
+
+func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
+	for nodes, want := range map[string]bool{"abc": true, "a": false} {
+		c := newCluster(t, "abc")
+		c.begin(incrementBoth).before(core.CommitStep)
+		read := c.at("x").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Until: c.Now + peerTimeout}})
+		c.run(nodes, time.Second)
+		if read.Code != core.CodeTimeout || read.Contended != want {
+			t.Errorf("among %s, a read ends with %v, and Contended is %v", nodes, read.Code, read.Contended)
+		}
+	}
+}
+
+func TestLargeTransactionAsksForItsFormat(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) {
+		v.Agreed = core.FormatSummaries
+		v.Possible = core.FormatLines
+	})
+	read := c.beginLarge(incrementAll).send(0)
+	c.run("abc", time.Second)
+	if read.Code != 0 || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatLines {
+		t.Errorf("the transaction does not ask and wait for the agreement: %v", read.Code)
+	}
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines })
+	if c.await(read).Code != core.CodeNotFound {
+		t.Errorf("after the agreement its read ends with %v", read.Code)
+	}
+}
+
+// A member runs release 0.6, which could not read the holds and the receipt.
+func largeBeforeFormat(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatSummaries })
+	if r := c.beginLarge(incrementAll).finish(); r.Code != core.CodeUnsupported {
+		return fmt.Sprintf("a large transaction ends with %v", r.Code)
+	}
+	c.begin(incrementBoth).finish()
+	return c.mustHave("1", "1")
+}
+
+// A token moves from y to x between the reads of these keys, which are not among the first requests of a phase.
+func firstKeysChecked(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.at("y").set("abc", value("token"))
+	reader := c.beginLarge("return redis.call('exists', unpack(KEYS))")
+	reader.step()
+	var results []core.Result
+	for i, q := range reader.pending {
+		if q.Key.String() == "y" {
+			c.begin("redis.call('rename', 'y', 'x')").finish()
+		}
+		results = append(results, reader.do(i))
+	}
+	reader.answer(results...)
+	if n := reader.finish().Reply.Number; n != 1 {
+		return fmt.Sprintf("a transaction finds %d tokens", n)
+	}
+	return ""
+}
+
+// The first requests that end holds are lost, and the remaining ones succeed.
+func failedInstallForgotten(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.beginLarge(incrementAll).before(core.InstallStep)
+	x.answer(slices.Repeat([]core.Result{unknownOutcome()}, len(x.pending))...)
+	x.finish()
+	c.run("abc", largePatience)
+	return cmp.Or(c.at("k000").mustRead("abc", "1"), c.mustHave("1", "1"))
+}
+
+// Two transactions share a commit whose answer is lost. Only one of them has the last key.
+func sharedCommitRerun(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.beginWith(incrementAll, "common", "w")
+	x.add(incrementAll, "common", "x")
+	x.add(incrementAll, "common", "y")
+	x.before(core.InstallStep).before(core.CommitStep).do(0)
+	x.answer(unknownOutcome())
+	x.finish()
+	return c.mustHave("1", "1")
+}

@@ -1,0 +1,193 @@
+package batch
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Scheduler decides when the jobs with several guarded keys run, and which of them share an attempt. Jobs with a common key take
+// effect in the order of their arrival, and a key belongs to one attempt at a time. So a busy key has one competitor for each node,
+// however many clients use it.
+//
+// It is a state machine without IO. Its user runs each Across that it returns, all at the same time, by repeating these steps:
+//
+//  1. Call Fill, Across.Next and Release. Stop if Next has returned no requests.
+//  2. Execute the requests at the same time.
+//  3. Call Across.Finish, and pause as it says.
+//
+// The Scheduler neither runs nor ends a job, so its user may hold a lock during its methods.
+type Scheduler struct {
+	limits Limits
+	random *rand.Rand
+	keys   map[name]*keyQueue // those with an attempt or with waiting jobs
+	added  uint64             // the number of jobs so far
+}
+
+// keyQueue has the jobs that wait for one key. A job waits in the queues of all its keys.
+type keyQueue struct {
+	name    name
+	waiting []*Job  // in the order of their arrival
+	user    *Across // nil: no attempt has the key
+}
+
+// NewScheduler returns the Scheduler of a node.
+func NewScheduler(l Limits, random *rand.Rand) *Scheduler {
+	l.MaxBytes = min(l.MaxBytes, core.MaxGuardedBytes)
+	return &Scheduler{limits: l, random: random, keys: map[name]*keyQueue{}}
+}
+
+// Add adds a job. It returns an attempt for it, or none if the job must wait.
+func (s *Scheduler) Add(j *Job) []*Across {
+	s.added++
+	j.serial = s.added
+	for _, key := range j.Keys() {
+		n := name{j.Database, string(key)}
+		k := s.keys[n]
+		if k == nil {
+			k = &keyQueue{name: n}
+			s.keys[n] = k
+		}
+		k.waiting = append(k.waiting, j)
+		j.queues = append(j.queues, k)
+	}
+	if !j.isNext(nil) {
+		return nil
+	}
+	return s.start([]*Job{j}, &Across{})
+}
+
+// Fill gives an attempt the jobs that have arrived while it has read its keys, if they need no further key.
+func (s *Scheduler) Fill(q *Across) {
+	if q.attempt.phase == running {
+		q.gather(firstJobs(q.queues), len(q.queues))
+	}
+}
+
+// Release takes back the keys of an attempt as soon as it is decided, with the jobs that it has not ended. It returns the attempts
+// that follow. They need not wait until q has ended its holds, because their reads do.
+func (s *Scheduler) Release(q *Across) []*Across {
+	if !q.attempt.isDecided() {
+		return nil
+	}
+	for _, k := range q.queues {
+		k.user = nil
+	}
+	// The remaining jobs stay together, so that their next attempt takes over the reservations of this one.
+	var following []*Across
+	candidates := firstJobs(q.queues)
+	if len(q.jobs) > 0 {
+		retry := s.newAcross(q)
+		for _, j := range q.jobs {
+			retry.take(j)
+		}
+		candidates = retry.gather(candidates, core.SmallTransactionKeys)
+		following = append(following, retry)
+	}
+	following = append(following, s.start(candidates, q)...)
+
+	for _, k := range q.queues {
+		if k.user == nil && len(k.waiting) == 0 {
+			delete(s.keys, k.name)
+		}
+	}
+	q.jobs = nil
+	q.queues = nil
+	return following
+}
+
+// start returns attempts for those candidates whose turn it is, and for the jobs behind them.
+func (s *Scheduler) start(candidates []*Job, previous *Across) (started []*Across) {
+	for len(candidates) > 0 {
+		q := s.newAcross(previous)
+		candidates = q.gather(candidates, core.SmallTransactionKeys)
+		if len(q.jobs) > 0 {
+			started = append(started, q)
+		}
+	}
+	return started
+}
+
+// newAcross returns an attempt without jobs, which knows what the previous one has learned about the keys.
+func (s *Scheduler) newAcross(previous *Across) *Across {
+	random := rand.New(rand.NewPCG(s.random.Uint64(), s.random.Uint64()))
+	return &Across{
+		backlog:    backlog{limits: s.limits, random: random, history: previous.history},
+		unused:     previous.unused,
+		dropBefore: previous.dropBefore,
+	}
+}
+
+// gather takes those candidates whose turn it is, and then the jobs behind them, as long as the attempt has at most maxKeys. It returns
+// the jobs that did not fit.
+func (q *Across) gather(candidates []*Job, maxKeys int) (rest []*Job) {
+	for i := 0; i < len(candidates); i++ {
+		switch j := candidates[i]; {
+		case !j.isNext(q):
+		case !q.fits(j, maxKeys):
+			rest = append(rest, j)
+		default:
+			for _, k := range j.queues {
+				k.waiting[0] = nil
+				k.waiting = k.waiting[1:]
+			}
+			q.take(j)
+			candidates = append(candidates, firstJobs(j.queues)...)
+		}
+	}
+	q.sortJobs()
+	return rest
+}
+
+// fits reports whether a job may join the attempt.
+func (q *Across) fits(j *Job, maxKeys int) bool {
+	keys := len(q.queues)
+	for _, k := range j.queues {
+		if k.user != q {
+			keys++
+		}
+	}
+	switch {
+	case len(q.jobs) == 0:
+		return true
+	case keys > core.SmallTransactionKeys:
+		// A large attempt is slow, and may be refused as a whole. That must not happen to a job with other keys.
+		return keys == len(q.queues) && keys == len(j.queues)
+	}
+	return keys <= maxKeys
+}
+
+// take adds a job and its keys to the attempt.
+func (q *Across) take(j *Job) {
+	q.jobs = append(q.jobs, j)
+	for _, k := range j.queues {
+		if k.user != q {
+			k.user = q
+			q.queues = append(q.queues, k)
+		}
+	}
+}
+
+// isNext reports whether the job is the first that waits for each of its keys, and no attempt but q has one of them. q may be nil.
+func (j *Job) isNext(q *Across) bool {
+	for _, k := range j.queues {
+		isFirst := len(k.waiting) > 0 && k.waiting[0] == j
+		isFree := k.user == nil || k.user == q
+		if !isFirst || !isFree {
+			return false
+		}
+	}
+	return true
+}
+
+// firstJobs returns the jobs that are the first in one of some queues, in the order of their arrival.
+func firstJobs(queues []*keyQueue) (jobs []*Job) {
+	for _, k := range queues {
+		if len(k.waiting) > 0 {
+			jobs = append(jobs, k.waiting[0])
+		}
+	}
+	slices.SortFunc(jobs, byArrival)
+	return slices.Compact(jobs)
+}

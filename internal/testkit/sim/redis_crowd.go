@@ -1,0 +1,159 @@
+//go:build !js
+
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	// One in crowdShare groups of clients comes with a crowd, until a run has had maxCrowds. A last crowd follows the faults.
+	crowdShare = 16
+	maxCrowds  = 2
+
+	// crowdCalls is the number of transactions of each client.
+	crowdCalls = 3
+)
+
+// redisCrowd has more clients and keys than the search in redis_model.go can judge. Each transaction increments member 0, which is
+// common to all, and the members of its own client. So the reply for member 0 is its place in the only possible order.
+type redisCrowd struct {
+	*redisKey
+	own [][]int // the members of each client
+}
+
+// startCrowd starts clients at all nodes, who do not pause. With large, the transactions of one client are large.
+func (r *redisRun) startCrowd(clients int, large bool) *redisCrowd {
+	c := &redisCrowd{redisKey: &redisKey{name: fmt.Sprint("crowd", len(r.crowds)), members: 1, clients: clients}}
+	r.crowds = append(r.crowds, c)
+	for i := range clients {
+		keys := pick(r.rng, 1, 1, 2)
+		if large && i == 0 {
+			keys = core.SmallTransactionKeys + pick(r.rng, 0, 200)
+		}
+		var own []int
+		for range keys {
+			own = append(own, c.members)
+			c.members++
+		}
+		c.own = append(c.own, own)
+		r.increment(c, r.w.load.chooseNode(&client{rng: r.rng}), own, crowdCalls)
+	}
+	return c
+}
+
+// increment sends some transactions of a client, one after the other.
+func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls int) {
+	if calls == 0 {
+		c.clients--
+		return
+	}
+	call := &redisCall{multi: true}
+	for _, member := range append([]int{0}, own...) {
+		call.commands = append(call.commands, redisCommand{[]string{"incr"}, member, member})
+	}
+	r.begin(c.redisKey, p, call, func() { r.increment(c, p, own, calls-1) })
+}
+
+func (r *redisRun) awaitCrowd(c *redisCrowd) {
+	for c.clients > 0 && !r.w.aborted {
+		r.w.runUntil(r.w.now + 50*time.Millisecond)
+	}
+}
+
+// checkProgress checks that all transactions of a crowd succeed when the cluster has healed.
+func (r *redisRun) checkProgress() {
+	w := r.w
+	if w.plan.Datacentres != nil {
+		return // their link never heals, as in checkAvailable
+	}
+	c := r.startCrowd(pick(r.rng, 20, 100), false)
+	r.awaitCrowd(c)
+	for _, call := range c.calls {
+		if call.outcome != redisReplied && !w.aborted {
+			w.fail("progress", "one of %d clients with a common key gets an error after all faults have ended: %v", len(c.own), call)
+			return
+		}
+	}
+	r.stats.Contended += uint64(len(c.calls))
+}
+
+// checkCrowd reads and deletes the keys of a crowd, and judges its history. It reports whether the keys were available.
+func (r *redisRun) checkCrowd(c *redisCrowd) bool {
+	r.awaitCrowd(c)
+	calls := slices.Clone(c.calls)
+	final := make([]int, c.members)
+	for i := range c.members {
+		// INCRBY makes DEL write also if the key is missing, as in checkEnd.
+		if !r.mustSucceed(c.redisKey, i, [][]string{{"incrby", "0"}}) {
+			return false
+		}
+		final[i] = c.calls[len(c.calls)-1].number(0)
+		if !r.mustSucceed(c.redisKey, i, [][]string{{"del"}}) {
+			return false
+		}
+	}
+	if c.retiredAt != 0 {
+		return true // an accepted loss has ended the history
+	}
+	if err := c.judge(calls, final); err != nil {
+		r.w.fail("redis", "%s: %v", c.name, err)
+	}
+	return true
+}
+
+// number returns the reply to one of the call's increments.
+func (c *redisCall) number(command int) int {
+	n, _ := strconv.Atoi(c.replies[command]) // an error gives 0, which no increment may return
+	return n
+}
+
+// judge checks that the calls were strictly serializable. final has the values of the members after all calls.
+func (c *redisCrowd) judge(calls []*redisCall, final []int) error {
+	sum := 0
+	for _, own := range c.own {
+		if slices.ContainsFunc(own, func(member int) bool { return final[member] != final[own[0]] }) {
+			return fmt.Errorf("a transaction has changed only some of the members %v", own)
+		}
+		ofClient := slices.DeleteFunc(slices.Clone(calls), func(call *redisCall) bool { return call.commands[1].on != own[0] })
+		for i, member := range own {
+			if err := judgeIncrements(ofClient, 1+i, final[member]); err != nil {
+				return err
+			}
+		}
+		sum += final[own[0]]
+	}
+	if sum != final[0] {
+		return fmt.Errorf("the common key has counted %d transactions, and the other keys %d", final[0], sum)
+	}
+	return judgeIncrements(calls, 0, final[0])
+}
+
+// judgeIncrements checks the replies to one command of some calls, which are all increments of a key.
+func judgeIncrements(calls []*redisCall, command, final int) error {
+	possible := slices.DeleteFunc(slices.Clone(calls), func(call *redisCall) bool { return call.outcome == redisFailed })
+	if final > len(possible) {
+		return fmt.Errorf("a key has the value %d after at most %d increments", final, len(possible))
+	}
+	replied := slices.DeleteFunc(possible, func(call *redisCall) bool { return call.outcome == redisUnknown })
+	slices.SortStableFunc(replied, func(a, b *redisCall) int { return a.number(command) - b.number(command) })
+	var previous int
+	var latestBegin time.Duration
+	for _, call := range replied {
+		n := call.number(command)
+		switch {
+		case n <= previous || n > final:
+			return fmt.Errorf("increment %d of %d is lost: %v", n, final, call)
+		case call.ended < latestBegin:
+			return fmt.Errorf("increment %d has ended before a lower one began: %v", n, call)
+		}
+		previous = n
+		latestBegin = max(latestBegin, call.began)
+	}
+	return nil
+}
