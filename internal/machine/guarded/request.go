@@ -109,6 +109,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 // formatOf returns the format that all members must read before a request can begin.
 func formatOf(q *core.Request) core.Format {
 	if step := q.Guarded.Step; step != nil && step.Large {
+		// Release 0.6 cannot read its holds and its receipt. Its reads wait too, so that it is refused before it holds a key.
 		return core.FormatLines
 	}
 	if v := &q.Guarded.Write.Value; q.Guarded.Step != nil || sortedset.Is(v.Type, v.Data) {

@@ -163,7 +163,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failJob(op, &cmd, &r)
+			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
 		} else {
 			then(r.Reply)
 		}

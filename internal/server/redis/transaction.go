@@ -164,15 +164,13 @@ func tooLongKeys() string {
 		"send fewer keys at a time", core.MaxReceiptBytes>>10, core.ReceiptOverhead)
 }
 
-// failJob fails the call because the job of a command has failed.
-func (c *call) failJob(op core.Op, cmd *onekey.Command, r *batch.Result) {
-	line := failureOfJob(op, r)
+// failureOfCommand is failureOfJob for guarded keys. It also explains why an older release refuses a command with many keys.
+func failureOfCommand(op core.Op, cmd *onekey.Command, r *batch.Result) string {
 	if r.Code == core.CodeUnsupported && len(cmd.Others) >= core.SmallTransactionKeys {
-		c.countRefusal(c.command.name, refusal.Limit)
-		line = fmt.Sprintf("ERR a transaction or script can use at most %d keys while a member runs release 0.6 or older; "+
+		return fmt.Sprintf("ERR a transaction or script can use at most %d keys while a member runs release 0.6 or older; "+
 			"upgrade all nodes, or send fewer keys at a time", core.SmallTransactionKeys)
 	}
-	c.failWith(op, r.Code, line)
+	return failureOfJob(op, r)
 }
 
 // reserve reserves the memory of the commands, and reports whether there was enough. Small transactions need none.

@@ -91,9 +91,9 @@ func refusalCases() map[string][]string {
 		"EVAL cmsgpack.pack(1) 0":                      {noScripts, "EVAL lua_library"},
 		"EVAL redis.setresp(3) 0":                      {noScripts, "EVAL lua_library"},
 
-		"EVAL return 129" + strings.Repeat(" a", 129): {noScripts, "EVAL limit"},
-		"EVAL " + strings.Repeat("-", 65<<10) + " 0":  {noScripts, "EVAL limit"},
-		"PUBLISH " + strings.Repeat("c", 2049) + " a": {"PUBLISH limit"},
+		"EVAL return 1025" + strings.Repeat(" a", 1025): {noScripts, "EVAL limit"},
+		"EVAL " + strings.Repeat("-", 65<<10) + " 0":    {noScripts, "EVAL limit"},
+		"PUBLISH " + strings.Repeat("c", 2049) + " a":   {"PUBLISH limit"},
 	}
 }
 

@@ -615,6 +615,14 @@ const (
 	HeldValueExpires Bug = "held-value-expires"
 	// RerunAfterUnknown: a transaction runs again after its commit had an unknown outcome.
 	RerunAfterUnknown Bug = "rerun-after-unknown"
+	// SharedCommitRerun: after a shared commit with an unknown outcome, the transactions without the last key run again.
+	SharedCommitRerun Bug = "shared-commit-rerun"
+	// FirstKeysChecked: a large transaction that only reads replies after it has checked its first keys.
+	FirstKeysChecked Bug = "first-keys-checked"
+	// FailedInstallForgotten: a large transaction drops its receipt if it has ended its last holds.
+	FailedInstallForgotten Bug = "failed-install-forgotten"
+	// LargeBeforeFormat: a large transaction begins before the members have agreed on its format.
+	LargeBeforeFormat Bug = "large-before-format"
 	// AbortErased: the record of a missing key is erased while an aborted transaction can still send its commit.
 	AbortErased Bug = "abort-erased"
 	// CommitAnyTime: a transaction may begin its commit at any time after its reads.

@@ -126,6 +126,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.SummaryUnchecked, bug.ExcerptWithoutExpiry, bug.ExcerptsUnchecked,
 		bug.MissingWithoutStamp, bug.ReadKeysNotHeld, bug.AbortKeepsStamp, bug.ReceiptDroppedEarly, bug.HeldValueExpires,
 		bug.RerunAfterUnknown, bug.AbortErased, bug.CommitAnyTime, bug.ReceiptUndecided,
+		bug.SharedCommitRerun, bug.FirstKeysChecked, bug.FailedInstallForgotten, bug.LargeBeforeFormat,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk, bug.GuardedWipedDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,

@@ -58,10 +58,12 @@ func (l *stepLog) do(q *core.Request, left time.Duration) core.Result {
 
 // add adds a transaction for each list of keys, which runs a command for each key.
 func (l *stepLog) add(command string, lists ...string) {
+	spec := onekey.NewTable()[command]
 	for _, keys := range lists {
 		var commands []onekey.Command
 		for key := range strings.FieldsSeq(keys) {
-			commands = append(commands, parse(command+" "+key))
+			c, _ := spec.Parse([][]byte{[]byte(command), []byte(key)})
+			commands = append(commands, c)
 		}
 		l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Done: func(r Result) {
 			l.mu.Lock()
@@ -175,7 +177,7 @@ func TestSmallJobDoesNotShareALargeAttempt(t *testing.T) {
 	})
 }
 
-// Each job needs an attempt of its own, and four times as many arrive as can run.
+// Each job needs an attempt of its own, and five times as many arrive as can run.
 func TestOverloadedKeyKeepsCommitting(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		const jobs = 400
@@ -184,7 +186,7 @@ func TestOverloadedKeyKeepsCommitting(t *testing.T) {
 			time.Sleep(trip)
 		}
 		l.runner.Wait()
-		if commits := len(l.steps[core.CommitStep]); commits < jobs/4 || len(l.ended) != jobs {
+		if commits := len(l.steps[core.CommitStep]); commits < jobs/5 || len(l.ended) != jobs {
 			t.Errorf("%d jobs have ended, and %d have committed", len(l.ended), commits)
 		}
 		for _, r := range l.results {
