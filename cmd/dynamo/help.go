@@ -59,7 +59,7 @@ func groups() []group {
 		{"Run nodes", []string{"dev", "serve"}},
 		{"Read and write keys", []string{"get", "put", "delete", "keys", "collections", "rows", "watch", "ttl", "counter", "set", "map", "lock"}},
 		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
-		{"Check and change the cluster", []string{"status", "explain", "layout", "leave", "replace", "remove"}},
+		{"Check and change the cluster", []string{"status", "top", "explain", "layout", "leave", "replace", "remove"}},
 		{"Work on a stopped node", []string{"doctor", "salvage", "migrate"}},
 		{"Set up access", []string{"cert", "user", "profile"}},
 		{"Plan and measure", []string{"size", "check-redis", "bench"}},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/access"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/benchmark"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/busiest"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/checkredis"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cluster"
@@ -74,7 +75,7 @@ Start with a cluster on this machine:
 	root.AddCommand(newVersion(), newExitCodes())
 	root.AddCommand(slices.Concat(
 		serve.Commands(), keys.Commands(), cluster.Commands(), data.Commands(), access.Commands(), benchmark.Commands(),
-		sizing.Commands(), lock.Commands(), checkredis.Commands(),
+		sizing.Commands(), lock.Commands(), checkredis.Commands(), busiest.Commands(),
 	)...)
 	root.InitDefaultCompletionCmd()
 	refuseUnknownShells(root)

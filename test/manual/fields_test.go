@@ -20,7 +20,7 @@ func TestDocumentedFields(t *testing.T) {
 	all := jsonStructs(t)
 	for part, name := range map[string]string{
 		"health": "httpapi.healthJSON", "status": "nodestatus.Status", "change": "nodestatus.Change", "layout": "nodestatus.Progress",
-		"explain": "httpapi.explainJSON", "explain-guarded": "httpapi.explainGuardedJSON",
+		"explain": "httpapi.explainJSON", "explain-guarded": "httpapi.explainGuardedJSON", "top": "top.Report",
 	} {
 		if all[name].fields == nil {
 			t.Fatalf("there is no struct %s", name)
@@ -41,7 +41,7 @@ type structSource struct {
 func jsonStructs(t *testing.T) map[string]structSource {
 	t.Helper()
 	all := map[string]structSource{}
-	for _, folder := range []string{"model/nodestatus", "ops/backup", "server/explain", "server/history", "server/httpapi", "server/overview"} {
+	for _, folder := range []string{"model/nodestatus", "ops/backup", "server/explain", "server/history", "server/httpapi", "server/overview", "server/top"} {
 		addStructs(all, path.Base(folder), declarations(t, "internal/"+folder+"/*.go"))
 	}
 	return all

@@ -105,6 +105,8 @@ var needs = func() map[string]Need {
 		"POST /v1/layout/accept-loss": adminAll,
 		"POST /v1/may-stop":           adminAll,
 
+		"GET /v1/top": user, // it names only the keys that the user may read
+
 		// These say nothing about keys.
 		"GET /v1/status":         user,
 		"GET /v1/layout":         user,

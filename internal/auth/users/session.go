@@ -59,6 +59,21 @@ func (s *Session) Identify(authorization string) {
 	}
 }
 
+// ClaimedName returns the name of the user that the client says it is, or nothing. Only a successful Check proves it.
+func (s *Session) ClaimedName() string {
+	if s == nil {
+		return ""
+	}
+	if s.client.Authorization == "" {
+		return s.client.Certificate
+	}
+	given, err := parseAuthorization(s.client.Authorization)
+	if err != nil {
+		return ""
+	}
+	return strings.Clone(given.Name) // without the memory of the secret
+}
+
 // Refused is the error of a request that a client may not make.
 type Refused struct {
 	Code    contract.Code // CodeUnauthenticated, CodeForbidden or CodeOverloaded

@@ -15,6 +15,7 @@ import (
 func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
 	q.To, q.Arrived = to, r.clock.mono()
 	q.Deadline = q.Arrived + timeout
+	q.Timing = core.Timing{Until: q.Arrived}
 	if timeout <= 0 {
 		r.refuseRequest(q, core.CodeTimeout)
 		return

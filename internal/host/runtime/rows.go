@@ -109,6 +109,9 @@ func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
 		if n == 0 {
 			until = l.runtime.clock.lap() + rowTime
 		}
+		if r.request != nil {
+			l.beginTiming(now, r.request)
+		}
 		switch fetch := l.rowsToPrefetch(r); {
 		case fetch != nil && r.request != nil && isLateForPrefetch(now, r.request):
 			l.runtime.refuseRequest(r.request, core.CodeOverloaded)
@@ -146,8 +149,11 @@ func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
 func (l *loop) requeue(r rowRead, list *rowList) {
 	if r.request == nil {
 		l.runtime.deliver(r.message, l.queue.addMessage)
-	} else if !l.queue.addRequest(r.request) {
-		l.runtime.refuseRequest(r.request, l.runtime.whyRefused())
+	} else {
+		r.request.Timing.Charge(l.runtime.clock.lap(), core.CauseDisk)
+		if !l.queue.addRequest(r.request) {
+			l.runtime.refuseRequest(r.request, l.runtime.whyRefused())
+		}
 	}
 	l.queue.rowsDone(list)
 	l.wake()

@@ -137,6 +137,7 @@ func (c *Coordinator) answerClient(q *core.Request, result core.Result, out *cor
 		return
 	}
 	for _, part := range slices.Backward(parts) { // the last one gets the number after the whole sum
+		part.Timing = q.Timing
 		c.answerClient(part, result, out)
 		if result.Code == core.CodeOK {
 			result.Number -= changeOf(part).Number

@@ -70,6 +70,7 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 	if !c.checkReady(now, q, out) || hasGivenUp(q, out) {
 		return
 	}
+	q.Timing.Charge(now.Mono, core.CauseQueue)
 	r := c.prepare(now, q)
 	if r == nil {
 		c.refuseRequest(q, core.CodeOverloaded, out)

@@ -211,6 +211,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	}
 	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {
+		result.Measured.KeyBytes = r.keyBytes()
 		c.answerClient(r.Request, result, out)
 		return
 	}

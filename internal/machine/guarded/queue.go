@@ -39,6 +39,7 @@ func (r *request) begin(now core.Now, out *core.Out) {
 		return
 	}
 	r.began = now.Mono
+	r.Timing.Charge(now.Mono, core.CauseQueue)
 	r.m.limiter.Began()
 	r.m.start(r)
 	r.askNext(now, out)

@@ -301,6 +301,7 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 }
 
 func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
+	r.waitedForAnswer(now, from, a)
 	switch r.noteAnswer(from); {
 	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)
@@ -339,6 +340,7 @@ func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 }
 
 func (r *request) wake(now core.Now, out *core.Out) {
+	r.waitedInVain(now)
 	switch {
 	case r.failed:
 		r.fail(now, out)

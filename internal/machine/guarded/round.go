@@ -179,6 +179,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
+	r.waitedForRound(now)
 	r.selectWaiting(now, out)
 	if len(r.waiting) == 0 {
 		m.end(&r.ticket)
@@ -263,6 +264,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if v == nil || v.answer == granted {
 		return
 	}
+	r.waitedForVote(now, e.From)
 	switch a := e.Msg.(type) {
 	case *core.Refused:
 		r.noteRefusal(e.From, a, out)
@@ -557,6 +559,7 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)
 	default:
+		r.waitedInVain(now)
 		for _, v := range r.voters {
 			if v.answer == awaited && v.node != r.m.config.Self {
 				r.m.contact(v.node).ping(now, r.key, out)

@@ -46,6 +46,7 @@ type Request struct {
 	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
 	Trace      *Trace        // nil if the request is not traced
 	Client     Client        // nil if the client cannot leave before the reply
+	Timing     Timing        // where its time has gone; nobody changes it after the reply
 }
 
 // Position returns the request's position on the ring.
@@ -204,6 +205,35 @@ type Result struct {
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
 	Guarded     *GuardedValue
 	GuardedPage *GuardedPage
+	// Measured is for operators. The shell completes it from Request.Timing.
+	Measured Measured
+}
+
+// Size returns the bytes of the values in a result, and of the keys in its page.
+func (r *Result) Size() (n int) {
+	switch {
+	case r.Guarded != nil:
+		return len(r.Guarded.Data)
+	case r.Found != nil:
+		return r.Found.Size()
+	case r.Page != nil:
+		return bytesOfItems(r.Page.Items)
+	case r.Events != nil:
+		return bytesOfItems(r.Events.Items)
+	case r.GuardedPage != nil:
+		for _, item := range r.GuardedPage.Items {
+			n += len(item.Key.Bytes()) + len(item.Value.Data)
+		}
+		return n
+	}
+	return r.Set.DataBytes()
+}
+
+func bytesOfItems(items []Item) (n int) {
+	for i := range items {
+		n += items[i].Key.Len() + items[i].Set.DataBytes()
+	}
+	return n
 }
 
 // Code says how a request ended. Package contract describes the codes.

@@ -275,6 +275,14 @@ func (v *Version) flags() byte {
 	return f
 }
 
+// DataBytes returns the bytes of the data of all versions.
+func (s Siblings) DataBytes() (n int) {
+	for i := range s.Versions {
+		n += len(s.Versions[i].Data)
+	}
+	return n
+}
+
 // Size returns the exact number of bytes that AppendBinary appends.
 func (s Siblings) Size() int {
 	if s.encoded != nil {

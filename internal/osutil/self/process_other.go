@@ -12,3 +12,6 @@ func IsTerminal(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
+
+// TerminalHeight returns 0, because the size of a terminal is not known on this system.
+func TerminalHeight(*os.File) int { return 0 }

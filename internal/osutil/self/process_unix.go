@@ -23,14 +23,26 @@ func AbortOnCrash() {
 }
 
 // IsTerminal reports whether a file is a terminal. Other character devices, such as /dev/null or a tape, are not.
-func IsTerminal(f *os.File) (terminal bool) {
+func IsTerminal(f *os.File) bool { return windowOf(f) != nil }
+
+// TerminalHeight returns the number of lines of a terminal, or 0 if that is not known.
+func TerminalHeight(f *os.File) int {
+	if window := windowOf(f); window != nil {
+		return int(window.Row)
+	}
+	return 0
+}
+
+// windowOf returns the size of a terminal, or nil for another file.
+func windowOf(f *os.File) (window *unix.Winsize) {
 	raw, err := f.SyscallConn() // f.Fd would make the file blocking
 	if err != nil {
-		return false
+		return nil
 	}
-	err = raw.Control(func(fd uintptr) {
-		_, err := unix.IoctlGetWinsize(int(fd), unix.TIOCGWINSZ)
-		terminal = err == nil
+	_ = raw.Control(func(fd uintptr) { // fails only for a closed file
+		if size, err := unix.IoctlGetWinsize(int(fd), unix.TIOCGWINSZ); err == nil {
+			window = size
+		}
 	})
-	return err == nil && terminal
+	return window
 }

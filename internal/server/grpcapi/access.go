@@ -33,7 +33,7 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 		m := &all.Methods[i]
 		handle, path := m.Handler, "/"+d.ServiceName+"/"+m.MethodName
 		m.Handler = func(impl any, ctx context.Context, decode func(any) error, outer grpc.UnaryServerInterceptor) (any, error) {
-			return handle(impl, ctx, func(message any) error {
+			return handle(impl, g.service.withSender(ctx), func(message any) error {
 				if err := g.service.readRequest(ctx, message, decode); err != nil {
 					return err
 				}
@@ -51,7 +51,7 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 			if !m.ClientStreams {
 				stream = singleRequest{stream, g.service}
 			}
-			return handle(impl, stream)
+			return handle(impl, streamWithSender{stream, g.service.withSender(stream.Context())})
 		}
 	}
 	g.ServiceRegistrar.RegisterService(&all, impl)

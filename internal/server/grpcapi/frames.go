@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 const (
@@ -65,7 +66,8 @@ func (f *framed) Close() error {
 
 // serveFrames serves the requests of one connection until it ends.
 func (s *Service) serveFrames(conn net.Conn) {
-	ctx, cancel := context.WithCancel(context.Background())
+	client := top.NewSender(top.Client{Interface: top.Frames, Address: conn.RemoteAddr().String()})
+	ctx, cancel := context.WithCancel(top.WithSender(context.Background(), client))
 	defer cancel()
 	over := &framed{Conn: frame.NewConn(conn, maxFrame), arrival: arrival{of: s.arriving}, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {

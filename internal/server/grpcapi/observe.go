@@ -121,7 +121,7 @@ func (s *Service) logDone(ctx context.Context, o *requestInfo, q *core.Request, 
 	if o.started.IsZero() {
 		return
 	}
-	s.Logger.LogAttrs(ctx, slog.LevelDebug, "request done", o.attrs(q,
+	s.Logger.LogAttrs(ctx, slog.LevelDebug, "request done", o.attrs(q, rules.KeyAttr(q.Key),
 		slog.String("code", r.Code.String()), slog.Int("acknowledged", r.Acknowledged), slog.Int("required", r.Required))...)
 }
 

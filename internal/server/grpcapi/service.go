@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // Backend executes requests that the service has parsed and checked.
@@ -28,6 +29,8 @@ type Backend interface {
 type Options struct {
 	Backend Backend
 	Limits  rules.Limits
+	// Top counts the requests that the service passes to Backend.Enqueue. Backend.Do counts its own. It may be nil.
+	Top *top.Recorder
 	// Watches runs the watches and the reads that wait.
 	Watches *rules.Watches
 	// Tracer starts the traces of requests. nil means no traces.

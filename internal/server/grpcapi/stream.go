@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // call is a request of a session, until its reply is in a message.
@@ -33,6 +34,7 @@ type call struct {
 	names   [][]byte        // of a FieldsRequest
 	present bool            // the failure of a guarded write may have the value of the key
 	failure *failure        // set instead of result if the request failed
+	begun   top.Begun       // of a request that was passed to Enqueue
 
 	// Only watches and gets that wait have these fields.
 	waiter      *rules.Waiter // has their memory, in place of held
@@ -53,6 +55,7 @@ type session struct {
 	ctx      context.Context //nolint:containedctx // for logs; ends with the connection
 	maxReply int64           // largest reply to a read, in bytes
 	access   *users.Session  // says what the client may do; only the receiving goroutine uses it
+	client   *top.Sender     // for whom requests count; only the receiving goroutine uses it
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
@@ -98,6 +101,7 @@ type carrier interface {
 func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
 	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
 	t.waiters = map[uint64]*call{}
+	t.nameClient()
 	t.sender = frame.NewSender(over, t)
 	return t
 }
@@ -187,7 +191,9 @@ func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) err
 	if d.authorization != "" {
 		t.access.Identify(d.authorization)
 		d.authorization = "" // it may be large
+		t.nameClient()
 	}
+	ctx = top.WithSender(ctx, t.client)
 	if len(d.cancelled) > 0 {
 		t.cancel(d.cancelled)
 	}
@@ -310,6 +316,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 			t.startIncrement(ctx, c, timeout)
 		default:
 			t.enqueued.Add(1)
+			c.begun = top.Begin(t.client, &c.request)
 			t.service.Backend.Enqueue(&c.request, timeout, c)
 		}
 	}
@@ -387,6 +394,7 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 // Take implements core.ResultReceiver. It gets the result of the call.
 func (c *call) Take(reply *core.Reply) core.Flusher {
 	c.session.enqueued.Add(-1)
+	c.session.service.Top.End(&c.begun, &reply.Result)
 	return c.complete(reply.Result)
 }
 

@@ -84,6 +84,8 @@ func (s *Server) ask(ctx context.Context, addr, path string, q nodeQuery, limit 
 		return err
 	case a.Status == http.StatusNotFound && path == overviewPath:
 		return errors.New("its console is off, or its release has none")
+	case a.Status == http.StatusNotFound && path == topPath:
+		return errors.New("it runs a release without dynamo top; upgrade it")
 	case a.Status != http.StatusOK:
 		return errors.New(cmp.Or(a.Failure().Message, fmt.Sprintf("status %d", a.Status)))
 	}

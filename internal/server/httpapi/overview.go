@@ -14,7 +14,7 @@ import (
 const (
 	overviewPath = "/v1/overview"
 
-	// maxOverviews limits the overviews that run at the same time. Further ones wait.
+	// maxOverviews limits the overviews and the reports of /v1/top that run at the same time. Further ones wait.
 	maxOverviews = 4
 
 	// overviewTime is the default time for the answers of other nodes. The console asks every five seconds.

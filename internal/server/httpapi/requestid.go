@@ -91,7 +91,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) core.
 // logDone logs a completed request with the level debug.
 func (s *Server) logDone(ctx context.Context, w http.ResponseWriter, q *core.Request, r core.Result, took time.Duration) {
 	attrs := []slog.Attr{
-		nameOf(w), slog.String("op", q.Op.String()), slog.String("code", r.Code.String()),
+		nameOf(w), slog.String("op", q.Op.String()), rules.KeyAttr(q.Key), slog.String("code", r.Code.String()),
 		slog.Int("acknowledged", r.Acknowledged), slog.Int("required", r.Required), slog.Duration("took", took),
 	}
 	if q.Trace != nil {

@@ -56,6 +56,9 @@ func (s *Server) newRoutes() map[string]route {
 	}
 	routes[collectionsPath] = read(s.collections)
 	routes[collectionPrefix] = read(s.countRows, method{http.MethodDelete, s.deleteRows})
+	if s.Top != nil {
+		routes[topPath] = read(s.top)
+	}
 	if s.Console != nil {
 		routes[overviewPath], routes[rightsPrefix] = read(s.overview), read(s.rights)
 	}
@@ -83,7 +86,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods route) {
 // PeerPaths returns the paths at which a node asks others what a client wants to know. It has checked the client, so
 // the others do not. Options.Others must have them, with ServePeer as their handler, and let only nodes use them.
 func PeerPaths() []string {
-	return []string{peerPrefix + explainPrefix, peerPrefix + layoutPath, peerPrefix + overviewPath, peerPrefix + statusPath}
+	return []string{peerPrefix + explainPrefix, peerPrefix + layoutPath, peerPrefix + overviewPath, peerPrefix + statusPath, peerPrefix + topPath}
 }
 
 // ServePeer answers a request for one of PeerPaths.
@@ -96,6 +99,8 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 		handle = s.overviewForPeer
 	case peerPrefix + statusPath:
 		handle = func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, read(s.statusForPeer)) }
+	case peerPrefix + topPath:
+		handle = func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, read(s.topForPeer)) }
 	}
 	http.StripPrefix(peerPrefix, http.HandlerFunc(handle)).ServeHTTP(w, r)
 }

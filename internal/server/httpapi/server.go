@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/console"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // The limits of a connection. They bound the cost of slow or hostile clients.
@@ -55,6 +56,8 @@ type Options struct {
 	Hosts []string
 	// Console is nil if the console is off.
 	Console *Console
+	// Top has the busiest keys and the slow requests, which Backend reports to it. nil means that there is no /v1/top.
+	Top *top.Recorder
 	// Peers is the client for requests to other nodes on behalf of a client.
 	Peers *nodehttp.Client
 	// Change changes the cluster.
@@ -142,7 +145,7 @@ func New(o Options) *Server {
 		others = append(others, overviewPath, rightsPrefix+"{key}")
 	}
 	s.paths = strings.Join(append(others, "/v1/counters/{key}, /v1/sets/{key}, /v1/maps/{key}, /v1/guarded/{key}, /v1/ttl/{key}, /v1/explain/{key}, "+
-		"/v1/rows/{collection}, /v1/range/{collection}, /v1/watch/{collection}, /v1/collections/{collection}, /v1/collections, /v1/keys, /v1/guarded, /v1/batch, /v1/backup, /v1/restore, /v1/status, /v1/layout, /v1/layout/fallbacks, /v1/layout/cancel, /v1/layout/accept-loss, /v1/leave, /v1/remove, /v1/replace, /v1/may-stop, /v1/openapi.json and /health"), ", ")
+		"/v1/rows/{collection}, /v1/range/{collection}, /v1/watch/{collection}, /v1/collections/{collection}, /v1/collections, /v1/keys, /v1/guarded, /v1/batch, /v1/backup, /v1/restore, /v1/status, /v1/top, /v1/layout, /v1/layout/fallbacks, /v1/layout/cancel, /v1/layout/accept-loss, /v1/leave, /v1/remove, /v1/replace, /v1/may-stop, /v1/openapi.json and /health"), ", ")
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,
@@ -217,7 +220,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.running.Release(1)
 	if route, ok := s.routes[pattern]; ok {
-		s.serve(w, r, route)
+		s.serve(w, s.withSender(r, pattern), route)
 		return
 	}
 	s.unknownPath(w, r)

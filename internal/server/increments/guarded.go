@@ -94,13 +94,19 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 
 	a := NewAddition(q)
 	done := make(chan batch.Result, 1)
-	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database, Done: func(r batch.Result) { done <- r }}
+	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database}
+	job.Done = func(r batch.Result) {
+		r.Measured = job.Measure()
+		done <- r
+	}
 	if !e.start(job) {
 		return core.NotExecuted(core.CodeStopped)
 	}
 	select {
 	case r := <-done:
-		return a.resultOf(&r)
+		result := a.resultOf(&r)
+		result.Measured = r.Measured
+		return result
 	case <-ctx.Done():
 		return a.abandon()
 	}

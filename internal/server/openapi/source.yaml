@@ -695,6 +695,21 @@ paths:
         <<: *writeErrors
         200: {description: What became of the keys., json: Restored}
 
+  /v1/top:
+    get:
+      operationId: getTop
+      tags: [cluster]
+      summary: Read the busiest keys and clients, and the slow requests
+      description: >
+        Asks all members that are not dead. They get `timeout` to answer, by default `2s`. The answer names only the keys that the
+        user may read.
+      parameters:
+        - {name: limit, in: query, description: The most rows of each table., schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
+        - timeout
+      responses:
+        <<: *errors
+        200: {description: The last minute of the whole cluster., json: Top}
+
   /v1/overview:
     get:
       operationId: getOverview
@@ -1056,4 +1071,7 @@ components:
     Restored: {go: backup.Restored}
     Overview: {go: overview.Overview}
     OverviewNode: {go: overview.Node}
+    Top: {go: top.Report}
+    TopNode: {go: top.Node}
+    TopClient: {go: top.Client}
     Rights: {go: httpapi.rightsJSON}

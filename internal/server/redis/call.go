@@ -30,6 +30,8 @@ type call struct {
 	running atomic.Int32
 	held    atomic.Int64 // bytes reserved from the memory of the server
 
+	observed observed
+
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
 	database uint8
 	keys     int      // number of keys, or allKeys
@@ -72,6 +74,7 @@ type request struct {
 	// then gets the next result, unless the request has failed. It may ask again.
 	then   func(*request)
 	result core.Result // the latest one
+	usage  usage       // of all questions so far
 
 	asked   question  // what was asked latest
 	since   time.Time // when it was
@@ -140,6 +143,7 @@ func (r *request) start(q *core.Request) {
 	c := r.call
 	c.running.Add(1)
 	r.steps.Add(1)
+	r.usage.bytes += q.Size()
 	q.Options.ForWrite = q.Op == core.OpGet && c.command.flags&writes != 0
 	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)
@@ -188,6 +192,7 @@ func (t *traced) Take(reply *core.Reply) core.Flusher {
 func (r *request) Take(reply *core.Reply) core.Flusher {
 	c := r.call
 	r.result = reply.Result
+	r.usage.add(&r.result)
 	r.noteDelay()
 	switch {
 	case r.result.Code == core.CodeOverloaded && r.repeat():
@@ -280,6 +285,7 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 	if code == core.CodeUnsupported {
 		c.countRefusal(c.command.name, refusal.Upgrade)
 	}
+	c.noteFailure(code)
 	c.fail(line)
 	if code.Info().HTTPStatus >= 500 { // others are faults of the client
 		c.session.mu.Lock()
@@ -296,6 +302,7 @@ func (c *call) end() bool {
 	if c.effects != nil {
 		c.effects.carryOut()
 	}
+	c.endObserving()
 	c.session.complete(c)
 	return true
 }
@@ -313,10 +320,13 @@ func (c *call) answer(w *writer) {
 	}
 }
 
-// log logs a call whose request has failed. It may block.
+// log logs a call whose request has failed, and with the level debug any call. It may block.
 func (c *call) log() {
 	if c.failed {
 		c.session.server.Logger.Info("request failed", slog.String("command", c.command.name), slog.String("why", c.failure))
+	}
+	if c.observed.logged {
+		c.logDone()
 	}
 }
 

@@ -176,6 +176,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Done = func(r batch.Result) {
+		c.countJob(j)
 		done(r)
 		c.endKey()
 		if c.end() {

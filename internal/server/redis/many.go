@@ -48,7 +48,11 @@ func (c *call) await(n int) bool {
 
 // endStep notes that a result was handled. A request of next ends if that has not made it ask again.
 func (r *request) endStep() {
-	if r.steps.Add(-1) > 0 || !r.ofMany {
+	if r.steps.Add(-1) > 0 {
+		return
+	}
+	r.call.countKey(r.Key.Bytes(), r.usage)
+	if !r.ofMany {
 		return
 	}
 	r.release()

@@ -48,7 +48,7 @@ func refusedCommands() []command {
 		{"database 0 has the ordinary keys of all interfaces; " + useFlushable, "flushdb"},
 		{"keys cannot change their database; write the new key, and then delete the old one", "swapdb move"},
 		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf readonly readwrite asking shutdown"},
-		{"this database does not offer it", "sort sort_ro lcs monitor debug latency slowlog module object memory waitaof lolwut"},
+		{"this database does not offer it", "sort sort_ro lcs monitor debug latency module object memory waitaof lolwut"},
 	} {
 		all = append(all, refuseAll(group.why, group.names)...)
 	}

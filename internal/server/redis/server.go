@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // Peers carries published messages between nodes.
@@ -35,6 +36,7 @@ type Options struct {
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
+	Top         *top.Recorder     // counts the commands, and has the slow ones; may be nil
 	Users       *users.Guard      // nil: clients may do everything
 	Connections rules.Connections // may be nil
 	Version     string            // of the program

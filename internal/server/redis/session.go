@@ -70,6 +70,7 @@ type input struct {
 	in      reader
 	polled  *poll.Watch    // nil if the connection always has a goroutine of its own
 	access  *users.Session // says what the client may do
+	client  *namedClient   // nil before the first command
 	fresh   bool           // calls were added since the last endBatch
 	started int            // keys of commands since execute has called Process
 	ends    error          // why the connection ends after the present command, or nil
@@ -137,6 +138,7 @@ func (t *session) enqueue(c *call) bool {
 		return false
 	}
 	c.silent = t.silence.next()
+	t.beginObserving(c)
 	t.queue = append(t.queue, c)
 	t.fresh = true
 	if t.running++; t.running == 1 && t.from != nil {
@@ -181,7 +183,7 @@ func (t *session) complete(c *call) {
 	t.mu.Lock()
 	t.markDone(c)
 	t.window = min(t.window+1, maxRunning)
-	t.slow = t.slow || c.failed || c.held.Load() > maxPrompt
+	t.slow = t.slow || c.failed || c.observed.logged || c.held.Load() > maxPrompt
 	if t.running--; t.running == 0 && t.from != nil && !t.closed {
 		t.server.Connections.EndRequest(t.from)
 	}

@@ -33,7 +33,7 @@ const (
 func newTable() map[string]*command {
 	table := map[string]*command{}
 	for _, cmd := range slices.Concat(
-		connectionCommands(), waitCommands(), infoCommands(), stringCommands(), counterCommands(), setCommands(), hashCommands(),
+		connectionCommands(), waitCommands(), infoCommands(), slowlogCommands(), stringCommands(), counterCommands(), setCommands(), hashCommands(),
 		keyCommands(), expiryCommands(), listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
 	) {
 		if table[cmd.name] != nil {

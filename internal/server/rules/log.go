@@ -1,12 +1,21 @@
 package rules
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // MaxLoggedPath limits the bytes of a path or a key in a log line.
 const MaxLoggedPath = 128
+
+// KeyAttr returns the name of a key, or of a row's collection, for a log line.
+func KeyAttr(key core.Key) slog.Attr {
+	name := key.Name()
+	return slog.String("key", string(name[:min(len(name), MaxLoggedPath)]))
+}
 
 // NewRequestID returns a random ID of 16 hexadecimal digits.
 func NewRequestID() string {

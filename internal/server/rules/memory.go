@@ -58,9 +58,6 @@ func (m *Memory) Release(n int64) { m.held.Add(-n) }
 func (m *Memory) Held() int64 { return m.held.Load() }
 
 // DataBytes returns the number of bytes of all values in a set.
-func DataBytes(set version.Siblings) (n int64) {
-	for i := range set.Versions {
-		n += int64(len(set.Versions[i].Data))
-	}
-	return n
+func DataBytes(set version.Siblings) int64 {
+	return int64(set.DataBytes())
 }

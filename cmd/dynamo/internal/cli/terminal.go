@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -19,6 +20,18 @@ func IsTerminal(stream any) bool {
 	}
 	f, ok := stream.(*os.File)
 	return ok && self.IsTerminal(f)
+}
+
+// usualHeight is the number of lines of a terminal that does not tell its size.
+const usualHeight = 24
+
+// Height returns the number of lines of a terminal.
+func Height(terminal io.Writer) int {
+	f, ok := terminal.(*os.File)
+	if !ok {
+		return usualHeight
+	}
+	return cmp.Or(self.TerminalHeight(f), usualHeight)
 }
 
 // Colours reports whether to print colours on a stream: on a terminal, unless NO_COLOR is

@@ -22,6 +22,7 @@ type Job struct {
 
 	reply  onekey.Reply // of the latest try
 	losses uint32       // tries whose write has lost
+	lap    lap          // the Runner sets it
 }
 
 // SortedKeys returns the keys of the job, in the order in which transactions hold them.

@@ -98,14 +98,18 @@ func (r *Runner) newQueue(n name) queue {
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
 	q := r.newQueue(n)
-	for r.take(n, q, false) {
+	watch := &stopwatch{began: r.began}
+	for r.take(n, q, watch, false) {
 		request, timeout := q.Next(r.now)
 		if request == nil {
 			continue
 		}
+		watch.sending(request)
 		result := r.options.Do(request, timeout)
+		watch.answered([]*core.Request{request}, result)
 		if pause := q.Finish(r.now(), result); pause > 0 {
 			<-time.After(pause)
+			watch.paused(result.Code)
 		}
 	}
 }
@@ -113,14 +117,18 @@ func (r *Runner) run(n name) {
 // runAcross is run for a set of keys.
 func (r *Runner) runAcross(n name, keys [][]byte) {
 	q := NewAcross(r.options.Limits, n.database, keys, newRandom())
-	for busy := true; r.take(n, q, busy); {
+	watch := &stopwatch{began: r.began}
+	for busy := true; r.take(n, q, watch, busy); {
 		requests, timeout := q.Next(r.now)
 		if busy = len(requests) > 0; !busy {
 			continue
 		}
+		watch.sending(requests...)
 		results := r.doAll(requests, timeout)
+		watch.answered(requests, results...)
 		if pause := q.Finish(r.now(), results); pause > 0 {
 			<-time.After(pause)
+			watch.paused(results[0].Code)
 		}
 	}
 }
@@ -139,9 +147,10 @@ func (r *Runner) doAll(requests []*core.Request, timeout time.Duration) []core.R
 
 // take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs, and is not busy with earlier ones.
 // Then its goroutine must end.
-func (r *Runner) take(n name, q jobList, busy bool) bool {
+func (r *Runner) take(n name, q jobList, watch *stopwatch, busy bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	watch.start(r.waiting[n])
 	if q.Add(r.waiting[n]...); q.Len() == 0 && !busy {
 		delete(r.waiting, n)
 		return false

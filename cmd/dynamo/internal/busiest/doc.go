@@ -1,0 +1,2 @@
+// Package busiest has the command dynamo top, which prints the answer of /v1/top.
+package busiest

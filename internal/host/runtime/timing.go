@@ -1,0 +1,33 @@
+package runtime
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// beginTiming charges a request with the time until the loop has taken it from the queue.
+func (l *loop) beginTiming(now core.Now, q *core.Request) {
+	q.Timing.Stalled = l.stalled
+	if q.Prefetched {
+		q.Timing.Charge(now.Mono, core.CauseDisk)
+	} else {
+		q.Timing.Charge(now.Mono, core.CauseQueue)
+	}
+}
+
+// endTiming adds to a reply how long its request took, and why.
+func (l *loop) endTiming(now time.Duration, r *core.Reply) {
+	timing, measured := &r.Request.Timing, &r.Result.Measured
+	timing.Charge(l.drainBegan, core.CauseQueue) // time that no machine has charged, as before a refusal
+	timing.Charge(now, core.CauseCPU)
+	measured.Took = now - r.Request.Arrived
+	measured.Cause = timing.Spent.Longest()
+	measured.Peer = timing.Peer
+
+	// The clock of a machine stands still during a drain. So a long drain, as for a large map, looks to it like a slow peer or
+	// disk, although their answers were already in the queue.
+	if working := l.stalled - timing.Stalled + timing.Spent[core.CauseCPU]; working > measured.Took/2 {
+		measured.Cause = core.CauseCPU
+	}
+}

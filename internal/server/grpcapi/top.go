@@ -1,0 +1,41 @@
+package grpcapi
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
+	"github.com/dynamo-kv/dynamo/internal/server/top"
+)
+
+// withSender returns the context of a gRPC call, with which its requests count for its client in /v1/top.
+func (s *Service) withSender(ctx context.Context) context.Context {
+	c := top.Client{Interface: top.GRPC}
+	if p, ok := peer.FromContext(ctx); ok {
+		c.Address = p.Addr.String()
+	}
+	if s.Users != nil {
+		c.User = s.sessionOf(ctx).ClaimedName()
+	}
+	return top.WithSender(ctx, top.NewSender(c))
+}
+
+// streamWithSender is a stream whose context is from withSender.
+type streamWithSender struct {
+	grpc.ServerStream
+	ctx context.Context //nolint:containedctx // as in the stream itself
+}
+
+// Context implements grpc.ServerStream.
+func (s streamWithSender) Context() context.Context { return s.ctx }
+
+// nameClient lets further requests count for the client of the session's context, as the user that it has named last.
+func (t *session) nameClient() {
+	var c top.Client
+	if from := top.SenderOf(t.ctx); from != nil {
+		c = from.Client
+	}
+	c.User = t.access.ClaimedName()
+	t.client = top.NewSender(c)
+}

@@ -1,0 +1,126 @@
+package batch
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// contendedLosses is the number of lost writes from which they explain the time of a job. One loss needs no other client,
+// because the first write may guess the value.
+const contendedLosses = 2
+
+// stopwatch adds up what the goroutine of a queue has spent its time on. All jobs in the queue wait for the same requests, so
+// the share of a job is the difference between two readings. Only that goroutine uses it.
+type stopwatch struct {
+	began  time.Time // Mono 0 of the Runner
+	timing core.Timing
+	peer   id.Node   // of the latest request that has mostly waited for one
+	keys   []traffic // one for each key of the queue that has had a request
+}
+
+// traffic has the bytes of one key.
+type traffic struct {
+	key     []byte
+	moved   int // read and written since the latest Job.TakeBytes
+	largest int // of the whole key
+}
+
+// lap is the reading of a stopwatch at the arrival of a job.
+type lap struct {
+	of    *stopwatch
+	spent core.Spent
+}
+
+// charge counts the time since the previous charge for a cause.
+func (w *stopwatch) charge(c core.Cause) { w.timing.Charge(time.Since(w.began), c) }
+
+// start begins to measure jobs that enter the queue.
+func (w *stopwatch) start(jobs []*Job) {
+	if len(jobs) == 0 {
+		return
+	}
+	// Until here the jobs have waited for the request of earlier jobs, or else for the start of the goroutine.
+	soFar := core.CauseHeldKey
+	if len(w.keys) == 0 {
+		soFar = core.CauseQueue
+	}
+	w.charge(core.CauseCPU)
+	for _, j := range jobs {
+		j.lap = lap{w, w.timing.Spent}
+		j.lap.spent[soFar] -= w.timing.Until - j.Arrived
+	}
+}
+
+// sending notes requests that are about to run at the same time.
+func (w *stopwatch) sending(requests ...*core.Request) {
+	w.charge(core.CauseCPU) // commands and scripts have run
+	for _, q := range requests {
+		w.trafficOf(q.Key.Bytes()).add(q.Size(), 0)
+	}
+}
+
+// answered notes the results of these requests.
+func (w *stopwatch) answered(requests []*core.Request, results ...core.Result) {
+	var slowest core.Measured
+	for i := range results {
+		r := &results[i]
+		w.trafficOf(requests[i].Key.Bytes()).add(r.Size(), r.Measured.KeyBytes)
+		slowest = slowest.Slower(r.Measured)
+	}
+	if slowest.Cause == core.CausePeer {
+		w.peer = slowest.Peer
+	}
+	w.charge(slowest.Cause)
+}
+
+// paused notes the end of the pause after a result with this code.
+func (w *stopwatch) paused(after core.Code) {
+	if after == core.CodeOverloaded {
+		w.charge(core.CauseQueue)
+	} else {
+		w.charge(core.CauseHeldKey)
+	}
+}
+
+// trafficOf returns the traffic of a key. The pointer is valid until the next call.
+func (w *stopwatch) trafficOf(key []byte) *traffic {
+	for i := range w.keys {
+		if bytes.Equal(w.keys[i].key, key) {
+			return &w.keys[i]
+		}
+	}
+	w.keys = append(w.keys, traffic{key: key})
+	return &w.keys[len(w.keys)-1]
+}
+
+func (t *traffic) add(moved, whole int) {
+	t.moved += moved
+	t.largest = max(t.largest, moved, whole)
+}
+
+// Measure returns how long a job of a Runner took, and why. Only Done may call it.
+func (j *Job) Measure() core.Measured {
+	w := j.lap.of
+	w.charge(core.CauseCPU)
+	own := w.timing.Spent
+	for cause, before := range j.lap.spent {
+		own[cause] -= before
+	}
+	measured := core.Measured{Took: w.timing.Until - j.Arrived, Cause: own.Longest(), Peer: w.peer}
+	if j.losses >= contendedLosses {
+		measured.Cause = core.CauseHeldKey
+	}
+	return measured
+}
+
+// TakeBytes returns the bytes that were read and written for a key of the job, and the size of the whole key. If jobs have
+// shared a request, its bytes count for the first one. Only Done may call it.
+func (j *Job) TakeBytes(key []byte) (moved, whole int) {
+	t := j.lap.of.trafficOf(key)
+	moved = t.moved
+	t.moved = 0
+	return moved, t.largest
+}

@@ -1,0 +1,126 @@
+package redis
+
+import (
+	"cmp"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
+)
+
+// The requests of the runtime do not match the commands: DEL may need two, and a hundred INCRs may share one. So this server
+// reports to package top by itself. A command counts once for each key, and is at most one slow request.
+
+// observed is what the log and package top get to know about a call.
+type observed struct {
+	sender *top.Sender
+	began  time.Duration // since Server.began
+	took   time.Duration // set when the call ends
+	logged bool          // the log has the level debug
+
+	// session.mu guards these fields while the call runs.
+	counted bool          // it has counted for a key
+	bytes   int           // of the values of all its keys
+	slowest core.Measured // among its requests and jobs
+	code    core.Code     // of the first one that has failed, or 0
+}
+
+// usage is what the work on one key has cost.
+type usage struct {
+	bytes   int // of values
+	slowest core.Measured
+}
+
+// add adds the result of a request.
+func (u *usage) add(r *core.Result) {
+	u.bytes += r.Size()
+	u.slowest = u.slowest.Slower(r.Measured)
+}
+
+// beginObserving notes who has sent a call, and when it begins. The caller reads the commands, and holds t.mu.
+func (t *session) beginObserving(c *call) {
+	if t.client == nil || t.client.name != t.name || t.client.access != t.access {
+		described := top.Client{Interface: top.Redis, Address: t.conn.RemoteAddr().String(), User: t.access.ClaimedName(), Name: t.name}
+		t.client = &namedClient{name: t.name, access: t.access, sender: top.NewSender(described)}
+	}
+	c.observed = observed{sender: t.client.sender, began: time.Since(t.server.began)}
+	c.observed.logged = c.command != nil && t.server.Logger.Enabled(t.ctx, slog.LevelDebug)
+}
+
+// namedClient is the sender of a session's commands, until its name or its user changes.
+type namedClient struct {
+	name   string
+	access *users.Session
+	sender *top.Sender
+}
+
+// countKey counts the finished work on one of the call's keys.
+func (c *call) countKey(key []byte, u usage) {
+	t, o := c.session, &c.observed
+	t.server.Top.Count(&top.Request{Sender: o.sender, Target: top.Target{Space: c.database, Name: key}, Bytes: u.bytes, Measured: u.slowest})
+	t.mu.Lock()
+	o.counted = true
+	o.bytes += u.bytes
+	o.slowest = o.slowest.Slower(u.slowest)
+	t.mu.Unlock()
+}
+
+// countJob is countKey for each key of a job that has ended.
+func (c *call) countJob(j *batch.Job) {
+	u := usage{slowest: j.Measure()}
+	count := func(key []byte) {
+		u.bytes, u.slowest.KeyBytes = j.TakeBytes(key)
+		c.countKey(key, u)
+	}
+	count(j.Key)
+	for _, key := range j.Others {
+		count(key)
+	}
+}
+
+// noteFailure keeps the code of the call's first failure.
+func (c *call) noteFailure(code core.Code) {
+	c.session.mu.Lock()
+	c.observed.code = cmp.Or(c.observed.code, code)
+	c.session.mu.Unlock()
+}
+
+// endObserving records a call, all of whose requests have ended.
+func (c *call) endObserving() {
+	if c.command == nil {
+		return
+	}
+	s, o := c.session.server, &c.observed
+	o.took = time.Since(s.began) - o.began
+	if !o.counted {
+		o.bytes = int(c.held.Load())
+		s.Top.Count(&top.Request{Sender: o.sender, Bytes: o.bytes})
+	}
+
+	// Other commands without keys, such as WAIT and AUTH, take long on purpose.
+	isScript := c.command.flags&countsKeys != 0
+	worksOnKeys := !c.key.IsZero() || c.command.flags&lists != 0 || isScript
+	if o.took < top.SlowTime || !worksOnKeys {
+		return
+	}
+	slow := top.Request{
+		Sender: o.sender, Operation: strings.ToUpper(c.command.name), Target: top.Target{Space: c.database, Name: c.key.Bytes()},
+		Bytes: o.bytes, Code: cmp.Or(o.code, core.CodeOK), Measured: o.slowest,
+	}
+	slow.Took = o.took
+	if isScript && !o.counted { // it has not asked the runtime for anything
+		slow.Cause = core.CauseCPU
+	}
+	s.Top.KeepIfSlow(&slow)
+}
+
+// logDone logs a call with the level debug. It leaves out the other arguments and the reply, which may have values.
+func (c *call) logDone() {
+	c.session.server.Logger.Debug("request done", slog.String("command", c.command.name), rules.KeyAttr(c.key),
+		slog.Int("database", int(c.database)), slog.Bool("failed", c.failure != ""), slog.Duration("took", c.observed.took))
+}

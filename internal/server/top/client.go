@@ -1,0 +1,69 @@
+package top
+
+import (
+	"context"
+	"net"
+	"strings"
+)
+
+// The values of Client.Interface.
+const (
+	HTTP    = "http"
+	GRPC    = "grpc"
+	Frames  = "frames"
+	Redis   = "redis"
+	Library = "library"
+	Backup  = "backup"
+	Restore = "restore"
+)
+
+// maxNameBytes limits the name that a client has chosen.
+const maxNameBytes = 64
+
+// Client is the sender of a request.
+type Client struct {
+	Interface string `json:"interface"`         // http, grpc, frames, redis, library, backup or restore
+	Address   string `json:"address,omitempty"` // its host; in a slow request with the port
+	User      string `json:"user,omitempty"`
+	Name      string `json:"name,omitempty"` // from CLIENT SETNAME of Redis, or the first word of the header User-Agent
+}
+
+// Sender is a Client whose name in the tables is prepared. It is immutable.
+type Sender struct {
+	Client
+	id []byte // the fields without the port, with idSeparator between them
+}
+
+// idSeparator cannot be part of an address or of the name of a user.
+const idSeparator = "\x00"
+
+// NewSender returns the Sender for a client.
+func NewSender(c Client) *Sender {
+	c.Name = strings.Clone(c.Name[:min(len(c.Name), maxNameBytes)]) // the log must not keep the memory of a long header
+
+	// A program has many connections, and may open a new one for each request. With their ports, none of them would stand out.
+	host, _, err := net.SplitHostPort(c.Address)
+	if err != nil {
+		host = c.Address
+	}
+	return &Sender{Client: c, id: []byte(c.Interface + idSeparator + host + idSeparator + c.User + idSeparator + c.Name)}
+}
+
+// clientOf returns the client that has a name in a table.
+func clientOf(n name) Client {
+	fields := strings.SplitN(n.text, idSeparator, 4)
+	return Client{Interface: fields[0], Address: fields[1], User: fields[2], Name: fields[3]}
+}
+
+type senderKey struct{}
+
+// WithSender returns a context whose requests count for a sender.
+func WithSender(ctx context.Context, s *Sender) context.Context {
+	return context.WithValue(ctx, senderKey{}, s)
+}
+
+// SenderOf returns the sender in a context, or nil.
+func SenderOf(ctx context.Context) *Sender {
+	s, _ := ctx.Value(senderKey{}).(*Sender)
+	return s
+}

@@ -1,0 +1,74 @@
+package top
+
+import "github.com/dynamo-kv/dynamo/internal/model/core"
+
+// Collections is the Target.Space of the names of collections.
+const Collections = core.MaxDatabase + 1
+
+// Target is the key or the collection of a request. The zero value stands for none.
+type Target struct {
+	Space uint8 // 0 for an ordinary key, the database of a guarded key, or Collections
+	Name  []byte
+}
+
+// Request is what a Recorder needs to know about a request that has ended.
+type Request struct {
+	Sender    *Sender
+	Operation string
+	Target    Target
+	Bytes     int // of the values that it has read and written
+	Code      core.Code
+	core.Measured
+}
+
+// size returns the bytes of what the request has worked on.
+func (r *Request) size() uint64 { return uint64(max(r.Bytes, r.KeyBytes)) }
+
+// Begun is a request that has not ended yet.
+type Begun struct {
+	op      core.Op
+	request Request
+}
+
+// Begin describes a request. Call it before the request is queued, because a machine may change it, even after its caller has
+// given up.
+func Begin(from *Sender, q *core.Request) Begun {
+	bytes := q.Size()
+	for i := range q.Slice {
+		for _, w := range q.Slice[i].Writes {
+			bytes += len(w.Data)
+		}
+	}
+	return Begun{q.Op, Request{Sender: from, Operation: q.Op.String(), Target: targetOf(q), Bytes: bytes}}
+}
+
+// End records a request with its result.
+func (r *Recorder) End(b *Begun, result *core.Result) {
+	counted := b.op.Info().Counted
+	if counted == 0 {
+		return
+	}
+	done := &b.request
+	done.Bytes += result.Size()
+	done.Code = result.Code
+	done.Measured = result.Measured
+	r.Count(done)
+	// The steps of lists, backups and watches give way to other requests. They are slow on purpose, and would fill the log.
+	if counted == core.AsRequest {
+		r.KeepIfSlow(done)
+	}
+}
+
+func targetOf(q *core.Request) Target {
+	switch {
+	case q.Op == core.OpRange, q.Op == core.OpWatch:
+		return Target{Collections, []byte(q.Collection().Name())}
+	case q.Op.IsList(), q.Op == core.OpRestoreSlice:
+		return Target{}
+	case q.Guarded != nil:
+		return Target{q.Guarded.Database, q.Key.Bytes()}
+	case q.Key.IsRow(): // the rows of a collection share their owners, so their load adds up
+		return Target{Collections, q.Key.Name()}
+	}
+	return Target{Name: q.Key.Bytes()}
+}
