@@ -60,7 +60,7 @@ func TestUsersWithNodeCertificates(t *testing.T) {
 	if status, body := ask(t, web(ann), at+"/v1/explain/cart/1", ""); status != http.StatusOK || strings.Contains(body, `"error"`) || strings.Count(body, `"held"`) != 3 {
 		t.Errorf("the key is explained with %d: %s", status, body)
 	}
-	for _, path := range []string{"/rpc/v1/explain/user/1", "/rpc/v1/layout", "/rpc/v1/status", "/rpc/hello"} {
+	for _, path := range []string{"/rpc/v1/explain/user/1", "/rpc/v1/layout", "/rpc/v1/status", "/rpc/v1/top", "/rpc/hello"} {
 		for name, s := range map[string]*certs.Store{"a client": ann, "nobody": nobody} {
 			if status, body := ask(t, web(s), at+path, ""); status != http.StatusForbidden {
 				t.Errorf("%s gets %s with %d: %s", name, path, status, body)

@@ -69,6 +69,7 @@ type host struct {
 	ended chan struct{} // closed when the node before the last power cut has stopped
 
 	hung atomic.Pointer[chan struct{}] // syncs wait until it is closed; nil: they do not
+	worn atomic.Int64                  // nanoseconds that a sync needs beyond syncTime
 }
 
 // inLab runs a test with a cluster on machines in memory, in virtual time. change may be nil.
@@ -190,7 +191,7 @@ func (h *host) slowed(fs vfs.FS, slow *atomic.Bool) vfs.FS {
 		case h.syncs <- struct{}{}:
 		default:
 		}
-		time.Sleep(syncTime)
+		time.Sleep(syncTime + time.Duration(h.worn.Load()))
 		return nil
 	})
 }

@@ -49,8 +49,9 @@ const (
 type Parts struct {
 	Engine  storage.Engine
 	Runtime *runtime.Runtime
-	Peers   *Peers   // the runtime closes them
-	Mux     *mux.Mux // divides the connections of the listener by protocol
+	Peers   *Peers        // the runtime closes them
+	Mux     *mux.Mux      // divides the connections of the listener by protocol
+	Top     *top.Recorder // counts the requests of clients
 
 	addr     string             // host:port at which others reach the node
 	bound    string             // host:port on which the node listens
@@ -61,7 +62,6 @@ type Parts struct {
 	pollers  *poll.Group        // read the connections of peers and of clients of Redis
 	tracer   *tracing.Tracer    // nil if tracing is off
 	backend  backend            // executes the requests of clients
-	top      *top.Recorder      // counts them
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
 	grpc     *grpcapi.Service   // for clients, with gRPC and frames
@@ -107,8 +107,8 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	if s.options.Console {
 		p.console = p.startConsole(ctx)
 	}
-	p.top = top.NewRecorder(s.id, p.Runtime)
-	p.routines.Go(func() { p.top.Run(ctx) })
+	p.Top = top.NewRecorder(s.id, p.Runtime)
+	p.routines.Go(func() { p.Top.Run(ctx) })
 	s.serve(p, listener)
 	if redisListener != nil {
 		only := p.Mux.Add(s.withTLS(redisListener))
@@ -223,15 +223,15 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
-	p.backend = newBackend(p.Runtime, p.top, o.Limits.Timeout)
+	p.backend = newBackend(p.Runtime, p.Top, o.Limits.Timeout)
 	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients)
 	p.redis = redis.New(redis.Options{
-		Backend: p.Runtime, Pollers: p.pollers, Top: p.top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.Runtime, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 	})
 	p.http = httpapi.New(httpapi.Options{
-		Backend: p.backend, Top: p.top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
+		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
@@ -243,7 +243,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		RedisRefusals: p.redis.Refusals, RedisOrderWaits: p.redis.OrderWaits,
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
-		Backend: p.backend, Top: p.top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })

@@ -78,4 +78,6 @@ func backgroundOf(st *core.ClusterStatus, before, now reading) (work []string) {
 	return work
 }
 
+// seconds and milliseconds keep three decimals, so that the JSON is short.
+func seconds(d time.Duration) float64      { return float64(d.Milliseconds()) / 1000 }
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -124,7 +124,7 @@ func (r *Recorder) Report() *Report {
 	minute := r.sum(pastPeriods)
 	node := r.describeNode(&minute)
 	out := &Report{
-		Seconds:  min(time.Since(minute.began.at), Window).Round(time.Millisecond).Seconds(),
+		Seconds:  seconds(min(time.Since(minute.began.at), Window)),
 		Requests: node.Requests, Bytes: node.Bytes, Nodes: []Node{node}, Slow: r.Slow(),
 	}
 	out.setTables(minute.keys, minute.clients, MaxRows)

@@ -93,7 +93,7 @@ func (r *Recorder) Slow() []SlowRequest {
 	out := make([]SlowRequest, 0, len(r.slow.requests))
 	for _, kept := range slices.Backward(r.slow.requests) {
 		q := *kept
-		q.Age = time.Since(q.Time).Round(time.Millisecond).Seconds()
+		q.Age = seconds(time.Since(q.Time))
 		q.Time = q.Time.UTC()
 		out = append(out, q)
 	}

@@ -1,0 +1,34 @@
+package runtime
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+func TestCauseOfSlowRequest(t *testing.T) {
+	const long = 50 * time.Millisecond
+	for name, c := range map[string]struct {
+		queued, peer, stalled, lastDrain time.Duration
+		prefetched                       bool
+		want                             core.Cause
+	}{
+		"a long queue":                 {queued: long, peer: time.Millisecond, want: core.CauseQueue},
+		"a slow read in advance":       {queued: long, prefetched: true, want: core.CauseDisk},
+		"a slow peer":                  {peer: long, stalled: long / 10, want: core.CausePeer},
+		"an answer behind a large key": {peer: long, stalled: long - time.Millisecond, want: core.CauseCPU},
+		"a large key":                  {peer: time.Millisecond, lastDrain: long, want: core.CauseCPU},
+	} {
+		l := &loop{stalled: time.Hour}
+		reply := &core.Reply{Request: &core.Request{Prefetched: c.prefetched}}
+		l.beginTiming(core.Now{Mono: c.queued}, reply.Request)
+		l.stalled += c.stalled
+		l.drainBegan = c.queued + c.peer
+		reply.Request.Timing.ChargePeer(l.drainBegan, "n2")
+		l.endTiming(l.drainBegan+c.lastDrain, reply)
+		if got := reply.Result.Measured.Cause; got != c.want {
+			t.Errorf("%s has the cause %v; want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+)
+
+// withoutDisk is a node whose storage counts nothing.
+type withoutDisk struct{ rules.Backend }
+
+func (withoutDisk) StorageStats() storage.Stats { return storage.Stats{} }
+
+func TestTop(t *testing.T) {
+	older := httptest.NewServer(http.NotFoundHandler())
+	defer older.Close()
+	n2 := core.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: older.Listener.Addr().String()}, Status: core.Alive}
+	o := newServer(&fake{status: core.ClusterStatus{Self: "n1", Serving: true, Members: []core.MemberStatus{n2}}}).Options
+	o.Top = top.NewRecorder("n1", withoutDisk{o.Backend})
+	o.Peers = nodehttp.New(nodehttp.Options{})
+	defer o.Peers.Close()
+	s := newChecked(o)
+	from := top.NewSender(top.Client{Interface: top.HTTP})
+	for _, key := range []string{"rare", "busy", "busy"} {
+		q := &top.Request{Sender: from, Target: top.Target{Name: []byte(key)}, Code: core.CodeOK, Measured: core.Measured{Took: time.Second}}
+		o.Top.Count(q)
+		o.Top.KeepIfSlow(q)
+	}
+
+	w := send(t, s, http.MethodGet, "/v1/top?limit=1&timeout=30s")
+	wantStatus(t, w, http.StatusOK)
+	body := w.Body.String()
+	if !strings.Contains(body, `"id":"n2","error":"it runs a release without dynamo top`) || strings.Count(body, "busy") != 3 || strings.Contains(body, "rare") {
+		t.Error(body)
+	}
+	for _, query := range []string{"limit=0", "limit=101", "limit=x", "timeout=x", "own=true"} {
+		wantStatus(t, send(t, s, http.MethodGet, "/v1/top?"+query), http.StatusBadRequest)
+	}
+}
