@@ -56,16 +56,14 @@ func (l *lab) top() (r top.Report) {
 }
 
 // redisAt returns a function that sends a command of Redis from a host to machine i, always over the same connection.
-func (l *lab) redisAt(from string, i int) func(args ...any) any {
+func (l *lab) redisAt(from string, i int) func(args ...any) {
 	db := resp.New([]string{l.hosts[i].name + ":7171"}, 1, l.net.Dialer(from), credentials.Credentials{})
 	l.t.Cleanup(db.Close)
-	return func(args ...any) any {
+	return func(args ...any) {
 		l.t.Helper()
-		reply, err := db.Command(l.t.Context(), args...)
-		if err != nil {
+		if _, err := db.Command(l.t.Context(), args...); err != nil {
 			l.t.Errorf("%.20v: %v", args, err)
 		}
-		return reply
 	}
 }
 
@@ -87,13 +85,13 @@ func TestTopFindsLargeMap(t *testing.T) {
 		}
 		l.pass(top.Window) // these writes no longer count
 		for range 3 {
-			shop("HGETALL", "catalog")
+			l.getJSON("/v1/maps/catalog", "", new(any))
 		}
 		r := l.top()
 		if got := r.KeysByBytes[0]; got.Text != "catalog" || got.Requests != 3 || got.Size/100_000 != 36 {
 			t.Errorf("by bytes: %+v", got)
 		}
-		if got := r.ClientsByBytes[0]; got.Address != "shop" {
+		if got := r.ClientsByBytes[0]; got.Address != "operator" {
 			t.Errorf("by bytes: %+v", got)
 		}
 
@@ -207,22 +205,23 @@ func (l *lab) holdKey(key string) {
 	last := key + "-last"
 	do(core.OpGuardedWrite, key, core.GuardedStep{
 		Kind: core.HoldStep, Stamp: do(core.OpGuardedGet, key, core.GuardedStep{}), Writes: true,
-		Last: []byte(last), LastStamp: do(core.OpGuardedGet, last, core.GuardedStep{}),
+		Last: core.NewKey(last), LastStamp: do(core.OpGuardedGet, last, core.GuardedStep{}),
 	})
 }
 
 // The cause is the same at the node that proposes for the key, and at those that forward to it.
-func TestSlowlogFindsHeldKey(t *testing.T) {
+func TestTopFindsHeldKey(t *testing.T) {
 	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {
 		for i := range l.hosts {
 			shop := l.redisAt("shop", i)
 			shop("SELECT", "1")
 			l.holdKey("stock")
 			shop("SET", "stock", "a secret")
-			got := fmt.Sprintf("%s", shop("SLOWLOG", "GET", "1"))
-			if !strings.Contains(got, "[SET stock (waited for a held key)] shop:") {
-				t.Errorf("at n%d: %s", i+1, got)
+			got := l.top().Slow[0]
+			if got.Node != l.hosts[i].name || got.Operation != "SET" || got.Text != "stock" || got.Cause != "held_key" {
+				t.Errorf("at n%d: %+v", i+1, got)
 			}
+			shop("SLOWLOG", "RESET")
 		}
 	})
 }
