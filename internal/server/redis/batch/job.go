@@ -23,6 +23,7 @@ type Job struct {
 
 	reply  onekey.Reply // of the latest try
 	losses uint32       // tries whose write has lost
+	lap    lap          // the Runner sets it
 
 	// The Scheduler sets these fields of a job with several keys.
 	serial uint64      // grows with each job

@@ -49,7 +49,7 @@ func (r *Runner) Add(jobs ...*Job) {
 	for _, j := range jobs {
 		j.Arrived = now
 		if len(j.Others) > 0 {
-			r.startAttempts(r.scheduler.Add(j))
+			r.startAttempts(r.scheduler.Add(j), core.CauseQueue)
 			continue
 		}
 		n := name{j.Database, string(j.Key)}
@@ -88,43 +88,52 @@ func (r *Runner) newQueue(n name) queue {
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
 	q := r.newQueue(n)
-	for r.take(n, q) {
+	watch := newStopwatch(r.began, core.CauseQueue)
+	for r.take(n, q, watch) {
 		request, timeout := q.Next(r.now)
 		if request == nil {
 			continue
 		}
+		watch.sending(request)
 		result := r.options.Do(request, timeout)
+		watch.answered([]*core.Request{request}, result)
 		if pause := q.Finish(r.now(), result); pause > 0 {
 			r.pause(pause)
+			watch.paused(result.Code)
 		}
 	}
 }
 
-func (r *Runner) startAttempts(attempts []*Across) {
+// startAttempts gives each attempt a goroutine. waitedFor is what their jobs have waited for so far.
+func (r *Runner) startAttempts(attempts []*Across, waitedFor core.Cause) {
 	for _, q := range attempts {
-		r.running.Go(func() { r.runAcross(q) })
+		r.running.Go(func() { r.runAcross(q, newStopwatch(r.began, waitedFor)) })
 	}
 }
 
 // runAcross executes an attempt until it has ended, and starts those that follow it.
-func (r *Runner) runAcross(q *Across) {
+func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 	for {
 		r.mu.Lock()
 		r.scheduler.Fill(q)
 		r.mu.Unlock()
 
+		watch.start(q.jobs)
 		requests, timeout := q.Next(r.now) // without the lock, because it runs and ends jobs
 
 		r.mu.Lock()
-		r.startAttempts(r.scheduler.Release(q))
+		r.startAttempts(r.scheduler.Release(q), core.CauseHeldKey)
 		r.mu.Unlock()
 
 		if len(requests) == 0 {
 			return
 		}
+		watch.sending(requests...)
 		results := r.doAll(requests, timeout)
+		watch.answered(requests, results...)
 		if pause := q.Finish(r.now(), results); pause > 0 {
 			r.pause(pause)
+			watch.paused(results[0].Code)
 		}
 	}
 }
@@ -151,10 +160,12 @@ func (r *Runner) doAll(requests []*core.Request, timeout time.Duration) []core.R
 }
 
 // take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs. Then its goroutine must end.
-func (r *Runner) take(n name, q queue) bool {
+func (r *Runner) take(n name, q queue, watch *stopwatch) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.Add(r.waiting[n]...); q.Len() == 0 {
+	watch.start(r.waiting[n])
+	q.Add(r.waiting[n]...)
+	if q.Len() == 0 {
 		delete(r.waiting, n)
 		return false
 	}
