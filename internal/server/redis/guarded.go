@@ -147,6 +147,8 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
+	case len(cmd.Others) > 0 && !batch.FitsReceipt(cmd.Keys()):
+		c.unsupported(refusal.Limit, tooLongKeys())
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -173,7 +175,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
 		} else {
 			then(r.Reply)
 		}
@@ -191,6 +193,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Done = func(r batch.Result) {
+		c.countJob(j)
 		done(r)
 		c.endKey()
 		if c.end() {

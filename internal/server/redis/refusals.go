@@ -49,7 +49,7 @@ func refusedCommands() []command {
 		{"keys cannot change their database; write the new key, and then delete the old one", "swapdb move"},
 		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf asking shutdown"},
 		{"use dynamo top to find busy keys and slow requests, and dynamo keys --sizes to find large keys", "monitor latency object"},
-		{"this database does not offer it", "sort sort_ro lcs debug slowlog module waitaof lolwut"},
+		{"this database does not offer it", "sort sort_ro lcs debug module waitaof lolwut"},
 	} {
 		all = append(all, refuseAll(group.why, group.names)...)
 	}

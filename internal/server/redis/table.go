@@ -34,7 +34,7 @@ const (
 func newTable() map[string]*command {
 	table := map[string]*command{}
 	for _, cmd := range slices.Concat(
-		connectionCommands(), waitCommands(), infoCommands(), writingCommands(),
+		connectionCommands(), waitCommands(), infoCommands(), slowlogCommands(), writingCommands(),
 		listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
 	) {
 		if table[cmd.name] != nil {
