@@ -82,6 +82,9 @@ type seenCommand struct {
 	ifOrdinary, ifGuarded refusal.Reason
 }
 
+// isAlone reports whether the command is no part of a script or transaction.
+func (c *seenCommand) isAlone() bool { return !c.FromScript() && c.transaction == nil }
+
 // NewChecker returns a Checker that has seen no command.
 func NewChecker() *Checker {
 	k := &Checker{catalogue: newCatalogue(), usages: map[uint8]*Usage{}, transactions: map[string]*seenTransaction{}}
@@ -131,15 +134,13 @@ func (k *Checker) beginTrials(of *seenTransaction) {
 
 // try executes a command in the trials, and notes the results in c and u.
 func (k *Checker) try(c *seenCommand, u *Usage) {
-	alone := !c.FromScript() && c.transaction == nil
 	beginsTransaction := c.transaction != nil && c.transaction != k.tried
-	if alone || beginsTransaction {
+	if c.isAlone() || beginsTransaction {
 		k.beginTrials(c.transaction)
 	}
-	if spec := k.catalogue.specs[c.name]; spec.Access&onekey.Writes != 0 {
-		c.ifOrdinary = k.ordinary.run(spec, c.Args, alone)
-		c.ifGuarded = k.guarded.run(spec, c.Args, alone)
-	}
+	spec := k.catalogue.specs[c.name]
+	c.ifOrdinary = k.ordinary.run(c, spec)
+	c.ifGuarded = k.guarded.run(c, spec)
 	if c.name != "publish" { // a message has a limit of its own
 		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite)
 	}
@@ -285,7 +286,8 @@ func (c *seenCommand) exceedsLimit() bool {
 
 // judgeData returns why a target that has a command would refuse its data.
 func (c *seenCommand) judgeData(t *Target) refusal.Reason {
-	mostBytes, ofTrial := id.MaxValueBytes, c.ifOrdinary
+	mostBytes := id.MaxValueBytes
+	ofTrial := c.ifOrdinary
 	if t.Database != 0 {
 		mostBytes = core.MaxGuardedBytes
 		ofTrial = c.ifGuarded

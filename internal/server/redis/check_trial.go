@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
@@ -16,7 +17,9 @@ import (
 type trial struct {
 	env          onekey.Env
 	values       onekey.Values // at most core.MaxTransactionKeys
+	keys         [][]byte      // of values
 	largestWrite int           // in database 0: the bytes that MaxValueBytes must allow
+	published    int           // bytes of all messages
 }
 
 // newOrdinaryTrial returns a trial for database 0 of a node with the highest MaxValueBytes.
@@ -29,13 +32,30 @@ func newGuardedTrial() *trial {
 	return &trial{env: onekey.Env{Now: now(), MaxBytes: core.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
-// run executes a command that writes, and returns which kind of limit it exceeds. alone says that it is no part of a script or
-// transaction.
-func (t *trial) run(spec onekey.Spec, args [][]byte, alone bool) refusal.Reason {
-	if !alone || spec.Step == 0 || spec.IsAtomic() {
-		return t.runTogether(spec, args)
+// run executes a command, and returns which kind of limit it exceeds. spec is zero unless package onekey has the command.
+func (t *trial) run(c *seenCommand, spec onekey.Spec) refusal.Reason {
+	writes := spec.Access&onekey.Writes != 0
+	switch {
+	case c.name == "publish":
+		m := core.Publication{Channel: c.Args[1], Data: c.Args[2]}
+		t.published += m.Size()
+		if onekey.IsTooLargeTotal(t.published) {
+			return refusal.Limit
+		}
+	case c.isAlone() && spec.Step > 0 && !spec.IsAtomic():
+		// MSET and its like then use each key on its own, so the limits of a transaction do not apply.
+		if writes {
+			return t.runForEachKey(spec, c.Args)
+		}
+	case writes:
+		return t.runTogether(spec, c.Args)
+	case !t.addKeys(c.keys):
+		return refusal.Limit
 	}
-	// MSET and DEL then change each key on its own, so the limits of a transaction do not apply.
+	return refusal.None
+}
+
+func (t *trial) runForEachKey(spec onekey.Spec, args [][]byte) refusal.Reason {
 	for part := range slices.Chunk(args[1:], spec.Step) {
 		undo := t.env.Recording.Mark()
 		if why := t.runTogether(spec, slices.Concat(args[:1], part)); why != refusal.None {
@@ -43,6 +63,7 @@ func (t *trial) run(spec onekey.Spec, args [][]byte, alone bool) refusal.Reason 
 		}
 		undo()
 		t.values = nil
+		t.keys = nil
 	}
 	return refusal.None
 }
@@ -50,13 +71,11 @@ func (t *trial) run(spec onekey.Spec, args [][]byte, alone bool) refusal.Reason 
 // runTogether executes a command on the values that the earlier ones have left.
 func (t *trial) runTogether(spec onekey.Spec, args [][]byte) refusal.Reason {
 	cmd, line := spec.Parse(args)
-	if line != "" { // Redis refuses wrong arguments too
+	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None
 	}
-	for _, key := range cmd.Keys() {
-		if !t.addKey(key) {
-			return refusal.Limit
-		}
+	if !t.addKeys(cmd.Keys()) {
+		return refusal.Limit
 	}
 	reply := t.values.Run(&cmd, t.env)
 	if r := t.env.Recording; r != nil && len(r.Steps) > 0 {
@@ -68,14 +87,18 @@ func (t *trial) runTogether(spec onekey.Spec, args [][]byte) refusal.Reason {
 	return reply.Refused
 }
 
-// addKey gives a key a value unless it has one. It returns false if there are too many keys.
-func (t *trial) addKey(key []byte) bool {
-	switch {
-	case slices.ContainsFunc(t.values, func(v onekey.Value) bool { return string(v.Key) == string(key) }):
-	case len(t.values) == core.MaxTransactionKeys:
-		return false
-	default:
-		t.values = append(t.values, onekey.Value{Key: key})
+// addKeys gives a value to each key that has none. It returns false if one transaction cannot have all keys.
+func (t *trial) addKeys(keys [][]byte) bool {
+	for _, key := range keys {
+		switch {
+		case len(key) == 0, onekey.Contains(t.keys, key): // an empty key is a placeholder of a script
+		case len(t.keys) == core.MaxTransactionKeys:
+			return false
+		default:
+			t.keys = append(t.keys, key)
+			t.values = append(t.values, onekey.Value{Key: key})
+		}
 	}
-	return true
+	needsReceipt := t.env.Recording == nil
+	return !needsReceipt || batch.FitsReceipt(t.keys)
 }

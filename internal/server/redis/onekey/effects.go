@@ -68,7 +68,7 @@ func (e *Effects) Publish(m core.Publication) Reply {
 		return Abort("ERR this command cannot publish")
 	}
 	total := e.bytes + m.Size()
-	if IsTooLarge(m) || total > maxPublishedBytes {
+	if IsTooLarge(m) || IsTooLargeTotal(total) {
 		e.Refuse("publish", refusal.Limit)
 		return Abort(fmt.Sprintf("ERR a message can have %d KiB, its channel %d bytes, and all messages of a script or transaction %d MiB; "+
 			"store large data in a key, and publish its name", MaxMessageBytes>>10, id.MaxKeyBytes, maxPublishedBytes>>20))
@@ -90,3 +90,6 @@ func Publish(m core.Publication) Command {
 func IsTooLarge(m core.Publication) bool {
 	return len(m.Channel) > id.MaxKeyBytes || len(m.Data) > MaxMessageBytes
 }
+
+// IsTooLargeTotal reports whether the sizes of all messages of a script or transaction exceed their limit.
+func IsTooLargeTotal(bytes int) bool { return bytes > maxPublishedBytes }
