@@ -79,6 +79,21 @@ func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 	}
 }
 
+// The writes that wait for a reservation take all places of the node's limiter.
+func TestReservingAttemptSkipsTheQueue(t *testing.T) {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.HoldStep)
+	c.at("x").set("abc", value("5"))
+	x.before(core.ReadStep).step()
+	for c.nodes["a"].Waiting() == 0 {
+		c.at("x").write("a", core.GuardedWrite{})
+	}
+	began := c.Now
+	if r := x.finish(); r.Code != core.CodeOK || c.Now > began {
+		t.Errorf("the transaction ends with %v after %v", r.Code, c.Now-began)
+	}
+}
+
 func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 	for nodes, want := range map[string]bool{"abc": true, "a": false} {
 		c := newCluster(t, "abc")

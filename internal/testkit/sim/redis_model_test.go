@@ -83,3 +83,33 @@ func parseModelCommand(text string) redisCommand {
 	}
 	return c
 }
+
+// Two clients of a crowd each send one transaction, one after the other.
+func TestCrowdIsJudged(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		first, second string       // the replies for the common key
+		outcome       redisOutcome // of the second call
+		final         []int
+		valid         bool
+	}{
+		{"in order", "1", "2", redisReplied, []int{2, 1, 1}, true},
+		{"unknown with an effect", "1", "", redisUnknown, []int{2, 1, 1}, true},
+		{"unknown without an effect", "1", "", redisUnknown, []int{1, 1, 0}, true},
+		{"out of order", "2", "1", redisReplied, []int{2, 1, 1}, false},
+		{"the same number", "1", "1", redisReplied, []int{2, 1, 1}, false},
+		{"lost", "1", "2", redisReplied, []int{1, 1, 0}, false},
+		{"half", "1", "", redisUnknown, []int{2, 1, 0}, false},
+		{"twice", "1", "", redisUnknown, []int{3, 1, 2}, false},
+		{"failed with an effect", "1", "", redisFailed, []int{2, 1, 1}, false},
+	} {
+		calls := []*redisCall{
+			{commands: []redisCommand{{}, {on: 1}}, began: 1, ended: 2, outcome: redisReplied, replies: []string{tt.first, "1"}},
+			{commands: []redisCommand{{}, {on: 2}}, began: 3, ended: 4, outcome: tt.outcome, replies: []string{tt.second, "1"}},
+		}
+		crowd := &redisCrowd{own: [][]int{{1}, {2}}}
+		if err := crowd.judge(calls, tt.final); (err == nil) != tt.valid {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}

@@ -9,6 +9,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
+// timePerLoss is the age of a job that raises its priority as much as a loss. An attempt takes about so long.
+const timePerLoss = 20 * time.Millisecond
+
 // Across makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
 type Across struct {
@@ -74,9 +77,7 @@ func (q *Across) noteTimeout(now core.Now) { q.dropBefore = now.Mono - q.limits.
 func (q *Across) begin(now core.Now) {
 	a := &q.attempt
 	*a = attempt{id: q.random.Uint64(), database: q.jobs[0].Database, began: now.Mono, until: core.Never}
-	for _, j := range q.jobs {
-		a.losses = max(a.losses, j.losses)
-	}
+	a.losses = q.priority(now)
 	q.sortKeys()
 	q.indexes = make(map[*keyQueue]int, len(q.queues))
 	for i, k := range q.queues {
@@ -87,6 +88,19 @@ func (q *Across) begin(now core.Now) {
 		}
 	}
 	a.enter(reserving)
+}
+
+// priority returns the losses that the attempt reports. Of two attempts, the one with more gets the reservation.
+func (q *Across) priority(now core.Now) (losses uint32) {
+	for _, j := range q.jobs {
+		losses = max(losses, j.losses)
+	}
+	if losses == 0 {
+		// It reserves nothing, however old it is. Otherwise two busy nodes could keep the first attempt of a third one waiting.
+		return 0
+	}
+	// Jobs could not lose while they waited in the Scheduler, so younger ones of other nodes would come first.
+	return losses + uint32((now.Mono-q.jobs[0].Arrived)/timePerLoss)
 }
 
 // sortKeys puts the keys that most jobs share first, and otherwise orders them by name. The attempt holds its first key alone,

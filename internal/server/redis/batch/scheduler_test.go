@@ -212,3 +212,13 @@ func TestTimeoutOfATransactionNamesItsCause(t *testing.T) {
 		})
 	}
 }
+
+func TestOlderJobsGetPriorityAfterALoss(t *testing.T) {
+	priority := func(losses uint32, age time.Duration) uint32 {
+		q := &Across{backlog: backlog{jobs: []*Job{{losses: losses}}}}
+		return q.priority(core.Now{Mono: age})
+	}
+	if old, young, untried := priority(1, timeout/2), priority(3, trip), priority(0, timeout/2); old <= young || untried != 0 {
+		t.Errorf("an old job has the priority %d, a young one %d, and an old one without a loss %d", old, young, untried)
+	}
+}
