@@ -67,10 +67,11 @@ func (l *lab) redisAt(from string, i int) func(args ...any) {
 	}
 }
 
-// besideClients runs a test with three nodes, whose usual clients have worked for some time.
-func besideClients(t *testing.T, test func(t *testing.T, l *lab)) {
+// besideClients runs a test with three nodes, whose usual clients have worked for some time. Tests with large values
+// use the engine memory, because large files make the simulated disks slow.
+func besideClients(t *testing.T, engine string, test func(t *testing.T, l *lab)) {
 	t.Helper()
-	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {
+	inLab(t, 3, 1, func(c *dynamo.Config) { c.StorageEngine = engine }, func(t *testing.T, l *lab) {
 		defer l.work()()
 		l.pass(5 * time.Second)
 		test(t, l)
@@ -78,7 +79,7 @@ func besideClients(t *testing.T, test func(t *testing.T, l *lab)) {
 }
 
 func TestTopFindsLargeMap(t *testing.T) {
-	besideClients(t, func(t *testing.T, l *lab) {
+	besideClients(t, "memory", func(t *testing.T, l *lab) {
 		shop := l.redisAt("shop", 1)
 		for i := range 6 {
 			shop("HSET", "catalog", fmt.Sprint(i), strings.Repeat("x", 600_000))
@@ -107,7 +108,7 @@ func TestTopFindsLargeMap(t *testing.T) {
 }
 
 func TestTopFindsBusyKeyAndClient(t *testing.T) {
-	besideClients(t, func(t *testing.T, l *lab) {
+	besideClients(t, "pebble", func(t *testing.T, l *lab) {
 		// The increments of many clients share few writes, and each of them counts.
 		var visitors sync.WaitGroup
 		for i := range 30 {
@@ -140,7 +141,7 @@ func TestTopFindsBusyKeyAndClient(t *testing.T) {
 }
 
 func TestTopFindsTwoSlowDisks(t *testing.T) {
-	besideClients(t, func(t *testing.T, l *lab) {
+	besideClients(t, "pebble", func(t *testing.T, l *lab) {
 		l.hosts[1].worn.Store(int64(30 * time.Millisecond))
 		l.hosts[2].worn.Store(int64(40 * time.Millisecond))
 		defer l.pass(time.Second) // until the last slow sync has ended
@@ -164,7 +165,7 @@ func TestTopFindsTwoSlowDisks(t *testing.T) {
 }
 
 func TestTopFindsBackup(t *testing.T) {
-	besideClients(t, func(t *testing.T, l *lab) {
+	besideClients(t, "memory", func(t *testing.T, l *lab) {
 		for i := range 200 {
 			must(l.hosts[0].node.Put(t.Context(), fmt.Sprint("stored/", i), make([]byte, 10_000), nil))(t)
 		}
@@ -215,10 +216,11 @@ func TestTopFindsHeldKey(t *testing.T) {
 		for i := range l.hosts {
 			shop := l.redisAt("shop", i)
 			shop("SELECT", "1")
-			l.holdKey("stock")
-			shop("SET", "stock", "a secret")
+			key := fmt.Sprint("stock", i)
+			l.holdKey(key)
+			shop("SET", key, "a secret")
 			got := l.top().Slow[0]
-			if got.Node != l.hosts[i].name || got.Operation != "SET" || got.Text != "stock" || got.Cause != "held_key" {
+			if got.Node != l.hosts[i].name || got.Operation != "SET" || got.Text != key || got.Cause != "held_key" {
 				t.Errorf("at n%d: %+v", i+1, got)
 			}
 			shop("SLOWLOG", "RESET")
