@@ -140,13 +140,15 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	}
 	keep := func(r onekey.Reply) {
 		reply = r
-		c.countIfAborted(r)
+		c.countIfAtLimit(r)
 	}
 	switch {
 	case len(cmd.Others) >= core.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
+	case len(cmd.Others) > 0 && !batch.FitsReceipt(cmd.Keys()):
+		c.unsupported(refusal.Limit, tooLongKeys())
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -173,7 +175,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
 		} else {
 			then(r.Reply)
 		}
@@ -246,7 +248,8 @@ func (c *call) runForEachKey(spec onekey.Spec, args [][]byte) {
 		then = func(int, onekey.Reply) {}
 		for i := 2; i < len(args); i += 2 {
 			if len(args[i]) > core.MaxGuardedBytes {
-				c.fail(refusalOf(rules.GuardedTooLarge()))
+				c.failInvalid(rules.GuardedTooLarge())
+				return
 			}
 		}
 	case "mget":

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -17,13 +16,18 @@ const contendedLosses = 2
 type stopwatch struct {
 	began  time.Time // Mono 0 of the Runner
 	timing core.Timing
-	peer   id.Node   // of the latest request that has mostly waited for one
-	keys   []traffic // one for each key of the queue that has had a request
+	peer   id.Node             // of the latest request that has mostly waited for one
+	keys   map[string]*traffic // of the keys of the queue that have had a request
+	// waitedFor is what jobs have waited for when they enter the queue.
+	waitedFor core.Cause
+}
+
+func newStopwatch(began time.Time, waitedFor core.Cause) *stopwatch {
+	return &stopwatch{began: began, keys: map[string]*traffic{}, waitedFor: waitedFor}
 }
 
 // traffic has the bytes of one key.
 type traffic struct {
-	key     []byte
 	moved   int // read and written since the latest Job.TakeBytes
 	largest int // of the whole key
 }
@@ -37,26 +41,24 @@ type lap struct {
 // charge counts the time since the previous charge for a cause.
 func (w *stopwatch) charge(c core.Cause) { w.timing.Charge(time.Since(w.began), c) }
 
-// start begins to measure jobs that enter the queue.
+// start begins to measure those jobs that are new in the queue.
 func (w *stopwatch) start(jobs []*Job) {
 	if len(jobs) == 0 {
 		return
 	}
-	// Until here the jobs have waited for the request of earlier jobs, or else for the start of the goroutine.
-	soFar := core.CauseHeldKey
-	if len(w.keys) == 0 {
-		soFar = core.CauseQueue
-	}
 	w.charge(core.CauseCPU)
 	for _, j := range jobs {
-		j.lap = lap{w, w.timing.Spent}
-		j.lap.spent[soFar] -= w.timing.Until - j.Arrived
+		if j.lap.of != w {
+			j.lap = lap{w, w.timing.Spent}
+			j.lap.spent[w.waitedFor] -= w.timing.Until - j.Arrived
+		}
 	}
 }
 
 // sending notes requests that are about to run at the same time.
 func (w *stopwatch) sending(requests ...*core.Request) {
-	w.charge(core.CauseCPU) // commands and scripts have run
+	w.charge(core.CauseCPU)         // commands and scripts have run
+	w.waitedFor = core.CauseHeldKey // further jobs wait for these requests
 	for _, q := range requests {
 		w.trafficOf(q.Key.Bytes()).add(q.Size(), 0)
 	}
@@ -85,15 +87,14 @@ func (w *stopwatch) paused(after core.Code) {
 	}
 }
 
-// trafficOf returns the traffic of a key. The pointer is valid until the next call.
+// trafficOf returns the traffic of a key.
 func (w *stopwatch) trafficOf(key []byte) *traffic {
-	for i := range w.keys {
-		if bytes.Equal(w.keys[i].key, key) {
-			return &w.keys[i]
-		}
+	t := w.keys[string(key)]
+	if t == nil {
+		t = &traffic{}
+		w.keys[string(key)] = t
 	}
-	w.keys = append(w.keys, traffic{key: key})
-	return &w.keys[len(w.keys)-1]
+	return t
 }
 
 func (t *traffic) add(moved, whole int) {
