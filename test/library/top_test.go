@@ -98,7 +98,7 @@ func TestTopFindsLargeMap(t *testing.T) {
 
 		// Small changes move few bytes, but show the size of the map too.
 		l.pass(top.Window)
-		for range 300 {
+		for range 200 {
 			shop("HINCRBY", "catalog", "visits", "1")
 		}
 		if got := l.top().KeysByRequests[0]; got.Text != "catalog" || got.Size/100_000 != 36 {

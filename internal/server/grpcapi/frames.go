@@ -66,8 +66,8 @@ func (f *framed) Close() error {
 
 // serveFrames serves the requests of one connection until it ends.
 func (s *Service) serveFrames(conn net.Conn) {
-	client := top.NewSender(top.Client{Interface: top.Frames, Address: conn.RemoteAddr().String()})
-	ctx, cancel := context.WithCancel(top.WithSender(context.Background(), client))
+	client := top.Client{Interface: top.Frames, Address: conn.RemoteAddr().String()}
+	ctx, cancel := context.WithCancel(top.WithClient(context.Background(), client))
 	defer cancel()
 	over := &framed{Conn: frame.NewConn(conn, maxFrame), arrival: arrival{of: s.arriving}, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {

@@ -193,7 +193,6 @@ func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) err
 		d.authorization = "" // it may be large
 		t.nameClient()
 	}
-	ctx = top.WithSender(ctx, t.client)
 	if len(d.cancelled) > 0 {
 		t.cancel(d.cancelled)
 	}

@@ -18,7 +18,7 @@ func (s *Service) withSender(ctx context.Context) context.Context {
 	if s.Users != nil {
 		c.User = s.sessionOf(ctx).ClaimedName()
 	}
-	return top.WithSender(ctx, top.NewSender(c))
+	return top.WithClient(ctx, c)
 }
 
 // streamWithSender is a stream whose context is from withSender.
@@ -38,4 +38,5 @@ func (t *session) nameClient() {
 	}
 	c.User = t.access.ClaimedName()
 	t.client = top.NewSender(c)
+	top.SetClient(t.ctx, c)
 }

@@ -13,14 +13,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/sizes"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // certificateKey is the context key for the name in a client certificate.
 type certificateKey struct{}
 
-// withCertificate returns a function for http.Server.ConnContext that stores the name in the client certificate. before
-// may be nil.
-func withCertificate(before func(context.Context, net.Conn) context.Context) func(context.Context, net.Conn) context.Context {
+// withClient returns a function for http.Server.ConnContext that stores the name in the client certificate, and the client
+// for package top. before may be nil.
+func withClient(before func(context.Context, net.Conn) context.Context) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, c net.Conn) context.Context {
 		if before != nil {
 			ctx = before(ctx, c)
@@ -28,7 +29,7 @@ func withCertificate(before func(context.Context, net.Conn) context.Context) fun
 		if name := users.NameOf(c); name != "" {
 			ctx = context.WithValue(ctx, certificateKey{}, name)
 		}
-		return ctx
+		return top.WithClient(ctx, top.Client{Interface: top.HTTP})
 	}
 }
 

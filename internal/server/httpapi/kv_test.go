@@ -201,7 +201,7 @@ func TestParsedRequests(t *testing.T) {
 			if f.asked == nil {
 				t.Fatal("the backend was not asked")
 			}
-			if diff := cmp.Diff(&test.want, f.asked); diff != "" {
+			if diff := cmp.Diff(&test.want, f.asked, cmp.AllowUnexported(core.Timing{})); diff != "" {
 				t.Errorf("request (-want +got):\n%s", diff)
 			}
 			if f.timeout != test.timeout {

@@ -159,7 +159,7 @@ func New(o Options) *Server {
 		IdleTimeout:       o.IdleTimeout,
 		MaxHeaderBytes:    maxHeader,
 		ConnState:         o.ConnState,
-		ConnContext:       withCertificate(o.ConnContext),
+		ConnContext:       withClient(o.ConnContext),
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}
 	return s
@@ -225,7 +225,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.running.Release(1)
 	if route, ok := s.routes[pattern]; ok {
-		s.serve(w, s.withSender(r, pattern), route)
+		s.nameClient(r, pattern)
+		s.serve(w, r, route)
 		return
 	}
 	s.unknownPath(w, r)

@@ -15,8 +15,8 @@ import (
 
 const topPath = "/v1/top"
 
-// withSender returns a request whose work counts for its client in /v1/top. The client has been admitted.
-func (s *Server) withSender(r *http.Request, pattern string) *http.Request {
+// nameClient lets the work of an admitted request count for its client in /v1/top. A connection has one request at a time.
+func (s *Server) nameClient(r *http.Request, pattern string) {
 	program, _, _ := strings.Cut(r.UserAgent(), " ")
 	c := top.Client{Interface: top.HTTP, Address: r.RemoteAddr, User: s.sessionOf(r).ClaimedName(), Name: program}
 	switch pattern {
@@ -25,7 +25,7 @@ func (s *Server) withSender(r *http.Request, pattern string) *http.Request {
 	case backup.RestorePath:
 		c.Interface = top.Restore
 	}
-	return r.WithContext(top.WithSender(r.Context(), top.NewSender(c)))
+	top.SetClient(r.Context(), c)
 }
 
 // top answers GET /v1/top with the report of the whole cluster.

@@ -129,7 +129,7 @@ func (r *request) start(q *core.Request) {
 	c := r.call
 	c.running.Add(1)
 	r.steps.Add(1)
-	r.usage.bytes += q.Size()
+	r.usage.addBytes(q.Size())
 	q.Options.ForWrite = q.Op == core.OpGet && c.command.flags&writes != 0
 	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)

@@ -36,9 +36,15 @@ type usage struct {
 	slowest core.Measured
 }
 
+// addBytes adds values that a request writes, or has read.
+func (u *usage) addBytes(n int) {
+	u.bytes += n
+	u.slowest.KeyBytes = max(u.slowest.KeyBytes, n)
+}
+
 // add adds the result of a request.
 func (u *usage) add(r *core.Result) {
-	u.bytes += r.Size()
+	u.addBytes(r.Size())
 	u.slowest = u.slowest.Slower(r.Measured)
 }
 

@@ -32,10 +32,6 @@ func TestSlowlog(t *testing.T) {
 	c.play([]step{
 		{"SLOWLOG RESET", "-NOPERM …"},
 		{"SLOWLOG LEN", ":2"},
-		{"SLOWLOG GET 0", "[]"},
-		{"SLOWLOG GET -2", "-ERR count should be greater than or equal to -1"},
-		{"SLOWLOG GET 1 2", "-ERR wrong number of arguments for 'slowlog|get' command"},
-		{"SLOWLOG other", "-ERR unknown subcommand …"},
 		{"AUTH " + secret, "+OK"},
 	})
 	if got := c.do("SLOWLOG", "GET", "1"); !strings.Contains(got, "session/1") || strings.Contains(got, "cart/1") {

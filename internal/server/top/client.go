@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync/atomic"
 )
 
 // The values of Client.Interface.
@@ -55,15 +56,28 @@ func clientOf(n name) Client {
 	return Client{Interface: fields[0], Address: fields[1], User: fields[2], Name: fields[3]}
 }
 
+// senderKey is the context key for an *atomic.Pointer[Sender].
 type senderKey struct{}
 
-// WithSender returns a context whose requests count for a sender.
-func WithSender(ctx context.Context, s *Sender) context.Context {
-	return context.WithValue(ctx, senderKey{}, s)
+// WithClient returns the context of a connection or a call, whose requests count for a client.
+func WithClient(ctx context.Context, c Client) context.Context {
+	sender := new(atomic.Pointer[Sender])
+	sender.Store(NewSender(c))
+	return context.WithValue(ctx, senderKey{}, sender)
+}
+
+// SetClient replaces the client in a context of WithClient, because a connection can change its user. It allocates nothing if the
+// client stays the same.
+func SetClient(ctx context.Context, c Client) {
+	if sender, ok := ctx.Value(senderKey{}).(*atomic.Pointer[Sender]); ok && sender.Load().Client != c {
+		sender.Store(NewSender(c))
+	}
 }
 
 // SenderOf returns the sender in a context, or nil.
 func SenderOf(ctx context.Context) *Sender {
-	s, _ := ctx.Value(senderKey{}).(*Sender)
-	return s
+	if sender, ok := ctx.Value(senderKey{}).(*atomic.Pointer[Sender]); ok {
+		return sender.Load()
+	}
+	return nil
 }

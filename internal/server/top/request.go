@@ -1,6 +1,10 @@
 package top
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"cmp"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // Collections is the Target.Space of the names of collections.
 const Collections = core.MaxDatabase + 1
@@ -22,7 +26,7 @@ type Request struct {
 }
 
 // size returns the bytes of what the request has worked on.
-func (r *Request) size() uint64 { return uint64(max(r.Bytes, r.KeyBytes)) }
+func (r *Request) size() uint64 { return uint64(cmp.Or(r.KeyBytes, r.Bytes)) }
 
 // Begun is a request that has not ended yet.
 type Begun struct {
@@ -52,6 +56,7 @@ func (r *Recorder) End(b *Begun, result *core.Result) {
 	done.Bytes += result.Size()
 	done.Code = result.Code
 	done.Measured = result.Measured
+	done.KeyBytes = max(done.KeyBytes, done.Bytes) // the coordinator has measured the key before a write
 	r.Count(done)
 	// The steps of lists, backups and watches give way to other requests. They are slow on purpose, and would fill the log.
 	if counted == core.AsRequest {

@@ -57,6 +57,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
 			"Envelope.Msg.Result.WindowLeft", // the first node computes it
+			"Envelope.Msg.Result.Measured",   // the first node measures it
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it
