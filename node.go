@@ -238,9 +238,10 @@ func (n *Node) unavailable(op string, kind error) *Error {
 func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Options {
 	o := wholenode.Options{
 		Addr: listenAddr, MonitorAddr: c.MonitorAddr, RedisAddr: c.RedisAddr, Advertise: c.AdvertiseAddr, Seeds: c.Seeds, Users: c.Users,
-		Storage: c.storageOptions(self),
-		Tracing: tracing.Options{Endpoint: c.Tracing.Endpoint, SampleRatio: c.Tracing.SampleRatio},
-		Limits:  rules.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
+		RedisAdvertise: c.RedisAdvertiseAddr,
+		Storage:        c.storageOptions(self),
+		Tracing:        tracing.Options{Endpoint: c.Tracing.Endpoint, SampleRatio: c.Tracing.SampleRatio},
+		Limits:         rules.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
 		IdleTimeout: cmp.Or(c.IdleTimeout, settings.DefaultIdleTimeout),
 		StopDelay:   cmp.Or(c.StopDelay, settings.DefaultStopDelay),
 		Transport:   c.Transport, Origins: c.CORSOrigins, Hosts: c.AllowedHosts, Console: c.Console, LocalConditions: c.RedisConditions == RedisConditionsLocal,

@@ -43,6 +43,9 @@ func (c *Config) Validate() error {
 	if c.RedisAddr != "" {
 		f.listener("RedisAddr", c.RedisAddr)
 	}
+	if c.RedisAdvertiseAddr != "" {
+		f.address("RedisAdvertiseAddr", c.RedisAdvertiseAddr, false)
+	}
 	if c.MonitorAddr != "" {
 		f.listener("MonitorAddr", c.MonitorAddr)
 	}

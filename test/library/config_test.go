@@ -86,6 +86,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"AdvertiseAddr", func(c *dynamo.Config) { c.AdvertiseAddr = strings.Repeat("h", 254) + ":7171" }, []string{"254 bytes", "at most 253"}},
 		{"Expect", func(c *dynamo.Config) { c.Expect = 1 }, []string{"Expect is 1", "between 2 and 1024"}},
 		{"RedisAddr", func(c *dynamo.Config) { c.RedisAddr = "6379" }, []string{`"6379"`, "host:port"}},
+		{"RedisAdvertiseAddr", func(c *dynamo.Config) { c.RedisAdvertiseAddr = ":6379" }, []string{`":6379"`, "the host must be"}},
 		{"MonitorAddr", func(c *dynamo.Config) { c.MonitorAddr = "9090" }, []string{`"9090"`, "host:port"}},
 		{"MonitorAddr", func(c *dynamo.Config) { c.MonitorAddr = ":http" }, []string{`":http"`, "between 0 and 65535"}},
 		{"Zone", func(c *dynamo.Config) { c.Zone = strings.Repeat("z", 65) }, []string{"64 bytes"}},

@@ -1755,7 +1755,11 @@ type Published struct {
 	// Quiet is the time in nanoseconds since it has sent the last of them.
 	Quiet uint64 `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// Messages has a channel and the data for each message. Each of these begins with its length as a varint.
-	Messages      []byte `protobuf:"bytes,3,opt,name=messages,proto3" json:"messages,omitempty"`
+	Messages []byte `protobuf:"bytes,3,opt,name=messages,proto3" json:"messages,omitempty"`
+	// A large message is sent in parts, each alone in a Published, and each counted as a message. Offset is the number of bytes
+	// in the earlier parts, and more says that another part follows. Both need format 19.
+	Offset        uint32 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	More          bool   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1809,6 +1813,20 @@ func (x *Published) GetMessages() []byte {
 		return x.Messages
 	}
 	return nil
+}
+
+func (x *Published) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Published) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 // RowRange has the rows of a collection whose sort keys are at least from, and below to. An empty bound is none.
@@ -6718,7 +6736,14 @@ type Member struct {
 	Lacks     uint64 `protobuf:"varint,24,opt,name=lacks,proto3" json:"lacks,omitempty"`
 	Comparing bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Disk_hangs says that the member's disk does not answer, so that it counts as dead. Older releases ignore it.
-	DiskHangs     bool `protobuf:"varint,26,opt,name=disk_hangs,json=diskHangs,proto3" json:"disk_hangs,omitempty"`
+	DiskHangs bool `protobuf:"varint,26,opt,name=disk_hangs,json=diskHangs,proto3" json:"disk_hangs,omitempty"`
+	// Redis_addr is the host:port for clients of Redis, or empty if that is addr. Older releases ignore it and the next two fields.
+	RedisAddr string `protobuf:"bytes,27,opt,name=redis_addr,json=redisAddr,proto3" json:"redis_addr,omitempty"`
+	// Redis_readiness says whether Sentinel may name the member: 0 not known, 1 it does not serve, 2 it has no quorum,
+	// 3 only as a last choice, 4 yes.
+	RedisReadiness uint32 `protobuf:"varint,28,opt,name=redis_readiness,json=redisReadiness,proto3" json:"redis_readiness,omitempty"`
+	// Sentinel_used says that the member knows of a client of Sentinel in the cluster.
+	SentinelUsed  bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6931,6 +6956,27 @@ func (x *Member) GetComparing() bool {
 func (x *Member) GetDiskHangs() bool {
 	if x != nil {
 		return x.DiskHangs
+	}
+	return false
+}
+
+func (x *Member) GetRedisAddr() string {
+	if x != nil {
+		return x.RedisAddr
+	}
+	return ""
+}
+
+func (x *Member) GetRedisReadiness() uint32 {
+	if x != nil {
+		return x.RedisReadiness
+	}
+	return 0
+}
+
+func (x *Member) GetSentinelUsed() bool {
+	if x != nil {
+		return x.SentinelUsed
 	}
 	return false
 }
@@ -7356,11 +7402,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05lease\x18? \x01(\v2\x10.dynamo.v1.LeaseH\x00R\x05lease\x12.\n" +
 	"\achanged\x18@ \x01(\v2\x12.dynamo.v1.ChangedH\x00R\achanged\x124\n" +
 	"\tpublished\x18Z \x01(\v2\x14.dynamo.v1.PublishedH\x00R\tpublishedB\t\n" +
-	"\amessageJ\x04\bA\x10BJ\x04\bB\x10C\"U\n" +
+	"\amessageJ\x04\bA\x10BJ\x04\bB\x10C\"\x81\x01\n" +
 	"\tPublished\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05quiet\x18\x02 \x01(\x04R\x05quiet\x12\x1a\n" +
-	"\bmessages\x18\x03 \x01(\fR\bmessages\"h\n" +
+	"\bmessages\x18\x03 \x01(\fR\bmessages\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\rR\x06offset\x12\x12\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"h\n" +
 	"\bRowRange\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
@@ -7736,7 +7784,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xfa\x05\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xe7\x06\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7767,7 +7815,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05lacks\x18\x18 \x01(\x04R\x05lacks\x12\x1c\n" +
 	"\tcomparing\x18\x19 \x01(\bR\tcomparing\x12\x1d\n" +
 	"\n" +
-	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\"\xd4\x01\n" +
+	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\x12\x1d\n" +
+	"\n" +
+	"redis_addr\x18\x1b \x01(\tR\tredisAddr\x12'\n" +
+	"\x0fredis_readiness\x18\x1c \x01(\rR\x0eredisReadiness\x12#\n" +
+	"\rsentinel_used\x18\x1d \x01(\bR\fsentinelUsed\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

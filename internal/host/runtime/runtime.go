@@ -293,6 +293,11 @@ func (r *Runtime) Changed() <-chan struct{} {
 	return r.changed
 }
 
+// OfferRedis puts an offer into this node's record, which gossip spreads. It does not wait.
+func (r *Runtime) OfferRedis(offer core.RedisOffer) {
+	r.control.do(func(now core.Now, out *core.Out) { r.machine.OfferRedis(now, offer, out) })
+}
+
 // fail stops the node after an error that leaves its state uncertain.
 func (r *Runtime) fail(err error) {
 	r.mu.Lock()

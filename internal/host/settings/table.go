@@ -121,6 +121,8 @@ func requests() []Setting {
 			"show the console to browsers, at the address of this node"),
 		setting("RedisAddr", "redis-listen", "", nil,
 			"additional host:port for clients of Redis, such as :6379; if empty, they use the main address"),
+		setting("RedisAdvertiseAddr", "redis-advertise-addr", "", nil,
+			"host:port at which clients of Redis Sentinel reach this node; if empty, redis-listen, or else the advertised address"),
 		setting("RedisConditions", "redis-conditions", "off", oneOf("off", "local").orAlias(""),
 			"whether database 0 of Redis accepts NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
 	}

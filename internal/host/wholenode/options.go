@@ -46,7 +46,8 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
-	LocalConditions bool // see redis.Options
+	RedisAdvertise  string // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
+	LocalConditions bool   // see redis.Options
 
 	MeasureSpace bool            // refuse writes if the storage is full
 	Buckets      []time.Duration // bounds of histograms; without them there are no metrics

@@ -225,6 +225,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Backend: p.Runtime, Pollers: p.pollers, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
+		Sentinel: redis.SentinelOptions{Gossip: p.Runtime, Addr: p.addrForSentinel(o), Policy: s.Policy(), TLS: s.TLS},
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -315,6 +316,7 @@ func (p *Parts) stop() error {
 // the clients that it has accepted have left, for up to LeaveTime. Peers keep their connections.
 func (p *Parts) announceStop() {
 	p.http.Announce()
+	p.redis.Announce()
 	hadClients := p.Mux.HadClients()
 	if hadClients {
 		select {
@@ -365,6 +367,20 @@ func reachableAddr(advertise, addr string, listener net.Addr) string {
 	if tcp, ok := listener.(*net.TCPAddr); ok && port == "0" {
 		port = fmt.Sprint(tcp.Port)
 	}
+	return net.JoinHostPort(host, port)
+}
+
+// addrForSentinel returns the address at which clients of Redis reach the node, or "" if that is its main address.
+func (p *Parts) addrForSentinel(o *Options) string {
+	if o.RedisAdvertise != "" || p.forRedis == "" {
+		return o.RedisAdvertise
+	}
+	// All three addresses were checked.
+	host, _, _ := net.SplitHostPort(o.RedisAddr)
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host, _, _ = net.SplitHostPort(p.addr)
+	}
+	_, port, _ := net.SplitHostPort(p.forRedis)
 	return net.JoinHostPort(host, port)
 }
 

@@ -263,6 +263,15 @@ func (m *Machine) AnnounceDisk(now core.Now, hangs bool, out *core.Out) {
 	m.finishStep(now, out)
 }
 
+// OfferRedis tells the peers whether and where this node serves clients of Redis.
+func (m *Machine) OfferRedis(now core.Now, offer core.RedisOffer, out *core.Out) {
+	m.gossip.DetectStall(now)
+	self := m.roster.Self
+	self.Redis = offer
+	m.roster.SetSelf(self)
+	m.finishStep(now, out)
+}
+
 // Count adds this machine's counters to the given ones.
 func (m *Machine) Count(to *core.Counters) {
 	own := core.Counters{Gossip: m.counters}

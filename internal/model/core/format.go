@@ -60,7 +60,7 @@ const (
 	// FormatSummaries adds the summaries and excerpts of large sets and maps, and stored records that end with changes.
 	FormatSummaries Format = 18
 
-	// FormatLines adds lines of decisions, and the open promises and full disks of the owners of guarded keys.
+	// FormatLines adds lines of decisions, published messages in parts, and the open promises and full disks of the owners of guarded keys.
 	FormatLines Format = 19
 
 	// FormatNewest is the newest format that this node reads.

@@ -94,6 +94,7 @@ type Member struct {
 	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
 	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
 	Compared uint64
+	Redis    RedisOffer
 }
 
 // Disk returns the data directory of the member.

@@ -3,9 +3,11 @@ package core
 import "time"
 
 const (
-	// MaxPublishedBytes limits the sum of Publication.Size in a Published. A larger envelope would be sent in parts, and later
+	// MaxPublishedBytes limits the sum of Publication.Size in a Published. A larger envelope would be split by the transport, and later
 	// ones could overtake it.
 	MaxPublishedBytes = 250 << 10
+	// MaxPublicationData limits the data of a message. From FormatLines on, one that does not fit into a Published is sent in parts.
+	MaxPublicationData = 2 << 20
 	// PublicationBytes is the memory of a Publication beside its channel and its data.
 	PublicationBytes = 48
 )
@@ -16,9 +18,16 @@ type Published struct {
 	Before   uint64        // the number of messages that the process has sent before these
 	Quiet    time.Duration // the time since it has sent the last of them
 	Messages []Publication // none: the sender only announces Before
+
+	// A part of a large message is alone in Messages, and counts as a message for Before.
+	Offset int  // the bytes of data in the earlier parts
+	More   bool // another part follows
 }
 
 func (*Published) message() {}
+
+// IsPart reports whether p carries a part of a large message.
+func (p *Published) IsPart() bool { return p.Offset > 0 || p.More }
 
 // Size returns the memory of the messages in bytes.
 func (p *Published) Size() (n int) {

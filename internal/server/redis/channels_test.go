@@ -91,7 +91,7 @@ func TestOnlyCommittedWorkPublishes(t *testing.T) {
 			{"PUBLISH news aborted", "+QUEUED"},
 			{"INCR k", "+QUEUED"},
 			{"PUBLISH news " + strings.Repeat("x", onekey.MaxMessageBytes+1), "+QUEUED"},
-			{"EXEC", "-ERR a message can have 240 KiB…"},
+			{"EXEC", "-ERR a message can have 2 MiB…"},
 			{"MULTI", "+OK"},
 			{"PUBLISH news transaction", "+QUEUED"},
 			{"INCR k", "+QUEUED"},

@@ -20,6 +20,8 @@
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH, also after the commit of a script or transaction
+//	sentinel.go    SENTINEL; package sentinel chooses the nodes
+//	failover.go    announces switches, and sends clients to other nodes
 //	unsupported.go counts refused commands, with the reasons of package refusal
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -41,6 +42,9 @@ func (c *call) awaitTurnToPublish() {
 // by themselves, and would end the time in which an operator can go back to the older release.
 const errNoChannels = "ERR unsupported: publish and subscribe begin 10 minutes after all members have been upgraded"
 
+// errNoParts is the same for messages above pubsub.PartBytes, and core.FormatLines.
+const errNoParts = "ERR a message can have 240 KiB until 10 minutes after all members have been upgraded, and then 2 MiB"
+
 // checkChannels returns an error line if the node cannot pass messages at present.
 func (s *Server) checkChannels() string {
 	switch {
@@ -70,12 +74,12 @@ func (c *call) collectEffects() *onekey.Effects {
 
 // Admit implements onekey.Channels. A further run gets the same answers about the state of the node, because database 0 runs a
 // transaction once before its write, and again afterwards for the reply.
-func (e *effects) Admit(channel []byte, totalBytes int) onekey.Reply {
-	receivers, hasSpace := e.call.session.server.broker.Admit(channel)
+func (e *effects) Admit(m core.Publication, totalBytes int) onekey.Reply {
+	receivers, hasSpace := e.call.session.server.broker.Admit(m.Channel)
 	if e.refused == "" {
-		e.refused = e.check(channel, totalBytes, hasSpace)
+		e.refused = e.check(m, totalBytes, hasSpace)
 	}
-	if e.refused == errNoChannels {
+	if e.refused == errNoChannels || e.refused == errNoParts {
 		e.Refuse("publish", refusal.Upgrade)
 	}
 	if e.refused != "" {
@@ -85,10 +89,16 @@ func (e *effects) Admit(channel []byte, totalBytes int) onekey.Reply {
 }
 
 // check reserves the memory for a message, or returns an error line.
-func (e *effects) check(channel []byte, totalBytes int, hasSpace bool) string {
+func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) string {
 	t := e.call.session
-	if err := rules.CheckAccess(t.ctx, e.access, t.server.needs.write, string(channel)); err != nil {
+	if err := rules.CheckAccess(t.ctx, e.access, t.server.needs.write, string(m.Channel)); err != nil {
 		return refusalOf(err)
+	}
+	if sentinel.IsChannel(string(m.Channel)) {
+		return "ERR only the nodes publish on " + string(m.Channel) + ", because clients of Sentinel follow its messages; use another channel"
+	}
+	if len(m.Data) > pubsub.PartBytes && t.server.Peers.Agreed() < core.FormatLines {
+		return errNoParts
 	}
 	if totalBytes <= e.reserved {
 		return ""

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -157,13 +158,22 @@ func (r *reader) arguments(count, at int) ([][]byte, error) {
 	return r.take(at), nil
 }
 
+// isAtMessage reports whether the next argument is the message of PUBLISH. That is not stored, and has a limit of its own.
+func (r *reader) isAtMessage() bool {
+	if len(r.places) != 2 {
+		return false
+	}
+	name := r.places[0]
+	return syntax.Is(r.buf[r.begin+name[0]:r.begin+name[1]], "publish")
+}
+
 // argument adds the argument at an offset to places, and returns the offset of the next one.
 func (r *reader) argument(at int) (next int, err error) {
 	size, begin, err := r.length(at)
 	switch {
 	case err != nil:
 		return 0, err
-	case size > r.maxValue:
+	case size > r.maxValue && !r.isAtMessage():
 		return 0, skippedError(fmt.Sprintf("ERR an argument has %d bytes; at most %d are allowed (MaxValueBytes)", size, r.maxValue))
 	case begin+size > maxCommandBytes:
 		return 0, skippedError(fmt.Sprintf("ERR the command has more than %d bytes; send several commands", maxCommandBytes))

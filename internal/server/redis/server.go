@@ -32,6 +32,7 @@ type Peers interface {
 type Options struct {
 	Backend     rules.Pipeline
 	Peers       Peers
+	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
@@ -54,6 +55,7 @@ type Server struct {
 	catalogue catalogue
 	refusals  refusal.Counts
 	broker    *pubsub.Broker
+	failover  *failover
 	batches   *batch.Runner
 	scripts   *script.Engine
 	needs     needs
@@ -68,8 +70,8 @@ type Server struct {
 	bookmarks bookmarks
 	previous  atomic.Bool // returnsPrevious is true, and stays so
 
-	stop       context.CancelFunc // ends watchRights
-	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
+	stop       context.CancelFunc // ends watchRights and failover.run
+	background sync.WaitGroup     // these two, and the goroutines that close connections
 }
 
 // New returns a Server.
@@ -82,6 +84,10 @@ func New(o Options) *Server {
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
+	s.failover = &failover{server: s}
+	if o.Sentinel.Gossip != nil {
+		s.background.Go(func() { s.failover.run(ctx) })
+	}
 	if o.Users != nil {
 		s.background.Go(func() { s.watchRights(ctx) })
 	}

@@ -36,7 +36,9 @@ type session struct {
 	held   atomic.Int64   // bytes reserved for all calls
 	lists  sync.WaitGroup // goroutines that list keys
 
-	rights atomic.Pointer[subscriberRights] // set before the first subscription
+	rights        atomic.Pointer[subscriberRights] // set before the first subscription
+	usesSentinel  atomic.Bool                      // the client has asked Sentinel here, or has subscribed to its events
+	namedSentinel atomic.Bool                      // the connection had sentinelClientName at the first of its present subscriptions
 
 	input
 

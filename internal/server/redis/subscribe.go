@@ -42,12 +42,15 @@ func isNotification(name []byte) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(string(name), prefix) })
 }
 
-// coveredBy returns the key or the prefix of keys whose rights a subscription needs.
-func coveredBy(kind pubsub.Kind, name string) string {
-	if kind == pubsub.Pattern {
-		return string(syntax.LiteralPrefix([]byte(name)))
+// rightFor returns the right that a subscription needs, with its key or prefix of keys.
+func (t *session) rightFor(kind pubsub.Kind, name string) (need users.Need, keys string) {
+	switch {
+	case t.IsForEvents(kind, name):
+		return t.server.needs.user, ""
+	case kind == pubsub.Pattern:
+		return t.server.needs.read, string(syntax.LiteralPrefix([]byte(name)))
 	}
-	return name
+	return t.server.needs.read, name
 }
 
 func subscribe(kind pubsub.Kind) func(*call, [][]byte) {
@@ -58,24 +61,48 @@ func subscribe(kind pubsub.Kind) func(*call, [][]byte) {
 			return
 		}
 		names, ok := c.subscriptionNames(args[1:])
-		isForbidden := func(name string) bool { return !c.allows(t.server.needs.read, coveredBy(kind, name)) }
-		if !ok || slices.ContainsFunc(names, isForbidden) {
-			return
-		}
-		if line := t.server.checkChannels(); line != "" {
-			if line == errNoChannels {
-				c.countRefusal(c.command.name, refusal.Upgrade)
-			}
-			c.fail(line)
+		if !ok {
 			return
 		}
 		if !t.subscribed {
-			t.rights.Store(&subscriberRights{access: t.access.Clone()})
+			t.beginSubscriptions()
+		}
+		isForMessages := func(name string) bool { return !t.IsForEvents(kind, name) }
+		if !slices.ContainsFunc(names, isForMessages) {
+			// A node announces switches also while it cannot serve.
+			t.noteSentinelClient()
+		} else if !c.mayReceiveMessages(kind, names) {
+			return
 		}
 		if err := t.server.broker.Subscribe(t, kind, names, c.confirm); err != nil {
 			c.unsupported(refusal.Limit, "ERR "+err.Error())
 		}
 	}
+}
+
+// beginSubscriptions prepares a connection that has no subscription.
+func (t *session) beginSubscriptions() {
+	t.rights.Store(&subscriberRights{access: t.access.Clone()})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	// A later name must not count. It would widen a subscription whose rights were never checked.
+	t.namedSentinel.Store(t.name == sentinelClientName)
+}
+
+// mayReceiveMessages reports whether the client's rights and the node's state allow some subscriptions. If not, the call fails.
+func (c *call) mayReceiveMessages(kind pubsub.Kind, names []string) bool {
+	t := c.session
+	for _, name := range names {
+		if !c.allows(t.rightFor(kind, name)) {
+			return false
+		}
+	}
+	line := t.server.checkChannels()
+	if line == errNoChannels {
+		c.countRefusal(c.command.name, refusal.Upgrade)
+	}
+	c.fail(line)
+	return line == ""
 }
 
 func unsubscribe(kind pubsub.Kind) func(*call, [][]byte) {
@@ -225,7 +252,8 @@ func (t *session) hasLostRights(ctx context.Context) bool {
 	r.checked = false
 	for _, kind := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern} {
 		for _, name := range t.server.broker.Names(t, kind) {
-			if refused, ok := errors.AsType[*rules.Refused](rules.CheckAccess(ctx, r.access, t.server.needs.read, coveredBy(kind, name))); ok {
+			need, keys := t.rightFor(kind, name)
+			if refused, ok := errors.AsType[*rules.Refused](rules.CheckAccess(ctx, r.access, need, keys)); ok {
 				return refused.Code != core.CodeOverloaded
 			}
 		}

@@ -35,6 +35,7 @@ func newTable() map[string]*command {
 	for _, cmd := range slices.Concat(
 		connectionCommands(), waitCommands(), infoCommands(), stringCommands(), counterCommands(), setCommands(), hashCommands(),
 		keyCommands(), expiryCommands(), listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
+		sentinelCommands(),
 	) {
 		if table[cmd.name] != nil {
 			panic("redis: the table has " + cmd.name + " twice")

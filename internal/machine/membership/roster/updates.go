@@ -15,6 +15,8 @@ const (
 
 	// recordBytes is the maximum encoded size of a record without its strings.
 	recordBytes = 235
+	// offerBytes is the same for its core.RedisOffer, if it has one.
+	offerBytes = 14
 
 	// minUpdateSends is how often a node sends a new record in the smallest cluster. See
 	// updateSends.
@@ -47,7 +49,11 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 
 // recordSize returns the maximum encoded size of a record.
 func recordSize(rec *core.Member) int {
-	return recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
+	size := recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
+	if rec.Redis != (core.RedisOffer{}) {
+		size += offerBytes + len(rec.Redis.Addr)
+	}
+	return size
 }
 
 // updateSends returns how often a node sends a new record as an update. Each message to a

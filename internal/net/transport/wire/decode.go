@@ -544,6 +544,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
 		Fill:        progress,
 		Compared:    in.Compared,
+		Redis:       core.RedisOffer{Addr: in.RedisAddr, Readiness: core.Readiness(in.RedisReadiness), SentinelUsed: in.SentinelUsed},
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
@@ -564,6 +565,7 @@ func fillOf(in *dynamov1.Fill) (core.Fill, error) {
 func checkMember(in *dynamov1.Member) error {
 	err := cmp.Or(
 		checkText("address", in.Addr, 1, MaxAddrBytes),
+		checkText("address for Redis", in.RedisAddr, 0, MaxAddrBytes),
 		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
 		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
 		checkText("site", in.Site, 0, ring.MaxZoneBytes))

@@ -353,6 +353,10 @@ func member(m *core.Member) *dynamov1.Member {
 		Comparing:    m.Lag.Comparing,
 		Fill:         fill(&m.Fill),
 		Compared:     m.Compared,
+
+		RedisAddr:      m.Redis.Addr,
+		RedisReadiness: uint32(m.Redis.Readiness),
+		SentinelUsed:   m.Redis.SentinelUsed,
 	}
 }
 

@@ -531,7 +531,8 @@ func samples(tb testing.TB) []core.Message {
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
 			Delivered: true, Stopped: true, DiskHangs: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
-			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
+			Fill:  core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
+			Redis: core.RedisOffer{Addr: "db.example:6379", Readiness: core.ReadinessFull, SentinelUsed: true},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},
 		Digest: core.Digest{
@@ -581,7 +582,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
 		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
-		&core.Published{Before: 7, Quiet: time.Second, Messages: []core.Publication{{Channel: []byte("news"), Data: []byte("a")}, {Channel: []byte("b"), Data: []byte("c")}}},
+		&core.Published{Before: 7, Quiet: time.Second, Messages: []core.Publication{{Channel: []byte("news"), Data: []byte("a")}}, Offset: 5, More: true},
 		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
 		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Cutoff: 4},
 		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},

@@ -123,7 +123,7 @@ func messageSize(m core.Message) int {
 	case *core.Refused:
 		return 3 * varintBytes
 	case *core.Published:
-		return 2*varintBytes + fieldBytes + m.Size()
+		return 3*varintBytes + flagBytes + fieldBytes + m.Size()
 	case *core.Vote:
 		return ballotBytes + decisionsSize(&m.Question.Base) + decisionsSize(&m.Question.Value)
 	case *core.Voted:
@@ -179,6 +179,9 @@ func stateSize(s core.GossipState) int {
 		m := &s.Members[i]
 		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.HomeID)
 		size += fieldBytes + len(m.Fill.WaitsFor)
+		if m.Redis != (core.RedisOffer{}) {
+			size += fieldBytes + len(m.Redis.Addr) + 2*varintBytes
+		}
 	}
 	for _, l := range s.Layouts.Live {
 		size += layoutSize(l)

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"reflect"
 	"testing"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
@@ -19,10 +20,19 @@ func TestMalformedPublished(t *testing.T) {
 		"no data":           {Messages: []byte("\x01a")},
 		"cut off":           {Messages: []byte("\x01a\x05b")},
 		"too many messages": {Messages: make([]byte, core.MaxPublishedBytes)},
+		"empty part":        {More: true},
+		"too long in parts": {Messages: []byte("\x01a\x01b"), Offset: core.MaxPublicationData},
 		"negative time":     {Quiet: 1 << 63},
 	} {
 		if _, err := published(in); err == nil {
 			t.Errorf("%s is accepted", name)
 		}
+	}
+}
+
+func TestSeveralPublishedMessages(t *testing.T) {
+	want := &core.Published{Messages: []core.Publication{{Channel: []byte("a"), Data: []byte("b")}, {Channel: []byte("c"), Data: []byte("d")}}}
+	if got, err := published(encodePublished(want)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

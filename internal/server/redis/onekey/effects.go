@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MaxMessageBytes limits the data of a published message. With the longest channel it stays below core.MaxPublishedBytes.
-	MaxMessageBytes = 240 << 10
+	// MaxMessageBytes limits the data of a published message.
+	MaxMessageBytes = core.MaxPublicationData
 	// maxPublishedBytes limits all messages of a script or transaction.
 	maxPublishedBytes = 4 << 20
 	// maxRefused limits the different refusals that one run reports.
@@ -21,7 +21,7 @@ const (
 // Channels decides whether a client may publish.
 type Channels interface {
 	// Admit returns the reply of PUBLISH, which may be an error. totalBytes is the size of the run's messages with the new one.
-	Admit(channel []byte, totalBytes int) Reply
+	Admit(m core.Publication, totalBytes int) Reply
 }
 
 // Effects collects what a run of a script or transaction does beside changing keys. A run may be repeated or fail to commit, so
@@ -70,10 +70,10 @@ func (e *Effects) Publish(m core.Publication) Reply {
 	total := e.bytes + m.Size()
 	if IsTooLarge(m) || total > maxPublishedBytes {
 		e.Refuse("publish", refusal.Limit)
-		return Abort(fmt.Sprintf("ERR a message can have %d KiB, its channel %d bytes, and all messages of a script or transaction %d MiB; "+
-			"store large data in a key, and publish its name", MaxMessageBytes>>10, id.MaxKeyBytes, maxPublishedBytes>>20))
+		return Abort(fmt.Sprintf("ERR a message can have %d MiB, its channel %d bytes, and all messages of a script or transaction %d MiB; "+
+			"store large data in a key, and publish its name", MaxMessageBytes>>20, id.MaxKeyBytes, maxPublishedBytes>>20))
 	}
-	reply := e.Channels.Admit(m.Channel, total)
+	reply := e.Channels.Admit(m, total)
 	if reply.Kind != KindError {
 		e.Messages, e.bytes = append(e.Messages, m), total
 	}

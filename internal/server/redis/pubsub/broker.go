@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 )
 
 // Peers carries messages between the brokers of a cluster.
@@ -21,10 +22,12 @@ type Peers interface {
 	Mono() time.Duration
 }
 
-// Subscriber is the connection of a client. Its methods must not block. The broker holds its lock during Push and Drop.
+// Subscriber is the connection of a client. Its methods must not block. The broker holds its lock during all but Flush.
 type Subscriber interface {
 	// Push queues a message, with the pattern that has matched it or nil. It returns false if too many messages wait.
 	Push(pattern *string, m core.Publication) bool
+	// IsForEvents reports whether a subscription receives only the events of Sentinel, and nothing that clients publish.
+	IsForEvents(kind Kind, name string) bool
 	// Flush sends what is queued.
 	Flush()
 	// Drop closes the connection, which tells the client that it may miss messages. The subscriptions have ended.
@@ -146,8 +149,8 @@ func (b *Broker) Admit(channel []byte) (receivers int, ok bool) {
 	return receivers, !b.outbox.isFull()
 }
 
-// Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. Each must have at most
-// core.MaxPublishedBytes. It cannot fail, because it may follow a commit.
+// Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. Data above PartBytes needs
+// core.FormatLines. It cannot fail, because it may follow a commit.
 func (b *Broker) Publish(messages ...core.Publication) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -157,6 +160,15 @@ func (b *Broker) Publish(messages ...core.Publication) {
 		b.stats.Published++
 	}
 	b.canSend.raise()
+}
+
+// Announce queues events of Sentinel, only for this node's subscribers.
+func (b *Broker) Announce(events ...core.Publication) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, event := range events {
+		b.deliver(event)
+	}
 }
 
 // Stats returns the present figures.
@@ -236,7 +248,10 @@ func (b *Broker) receive(ctx context.Context) {
 			}
 		case inOrder:
 		}
-		for _, one := range m.Messages {
+		for _, one := range seen.assemble(e.From, m) {
+			if sentinel.IsChannel(string(one.Channel)) {
+				continue // a node of release 0.6 lets its clients publish there
+			}
 			b.mu.Lock()
 			b.deliver(one)
 			b.mu.Unlock()
@@ -251,7 +266,7 @@ func (b *Broker) dropOlderThan(age time.Duration) (n int) {
 	defer b.mu.Unlock()
 	now := b.peers.Mono()
 	for s, own := range b.index.bySubscriber {
-		if now-own.since >= age {
+		if now-own.since >= age && b.index.wantsMessages(s) {
 			b.index.removeAll(s)
 			s.Drop()
 			b.stats.DroppedLost++

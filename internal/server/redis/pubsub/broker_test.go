@@ -1,9 +1,11 @@
 package pubsub
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -47,6 +49,8 @@ type listener struct{ got string }
 
 func (l *listener) Flush() {}
 func (l *listener) Drop()  { l.got += "." }
+
+func (l *listener) IsForEvents(_ Kind, name string) bool { return name == "+switch-master" }
 
 func (l *listener) Push(_ *string, m core.Publication) bool {
 	l.got += string(m.Data)
@@ -130,7 +134,7 @@ func TestRateIsLimited(t *testing.T) {
 
 func TestSubscriptionsAreLimited(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *Broker, _ *network) {
-		one, other, longest := listen(t, b), listen(t, b), strings.Repeat("p", maxPatternBytes)
+		one, other, longest := listen(t, b), listen(t, b), strings.Repeat("?", maxTailBytes)
 		for _, l := range []*listener{one, other} { // they share the pattern
 			if err := b.Subscribe(l, Pattern, []string{longest}, ignore); err != nil {
 				t.Error(err)
@@ -143,6 +147,57 @@ func TestSubscriptionsAreLimited(t *testing.T) {
 		b.Remove(other)
 		if got, want := fmt.Sprint(b.index), fmt.Sprint(newIndex()); got != want {
 			t.Errorf("the index keeps %.200s", got)
+		}
+	})
+}
+
+// The test loses each run of envelopes in turn, also none. No message may arrive with the parts of another one.
+func TestLargeMessagesArriveWholeOrNotAtAll(t *testing.T) {
+	var o outbox
+	sizes := map[byte]int{'a': 1, 'b': 2*PartBytes + 1, 'c': 2 * PartBytes, 'd': PartBytes}
+	for _, letter := range []byte("abcd") {
+		o.add(core.Publication{Data: bytes.Repeat([]byte{letter}, sizes[letter])})
+	}
+	const carried = "abbbccd" // the message of each envelope
+	var envelopes []*core.Published
+	for o.bytes > 0 {
+		next, _ := o.take(0)
+		envelopes = append(envelopes, next)
+	}
+	for from := range len(carried) {
+		for to := from; to <= len(carried); to++ {
+			seen := publishers{}
+			var got []byte
+			for _, e := range slices.Concat(envelopes[:from], envelopes[to:]) {
+				seen.note("n2", 1, e)
+				for _, m := range seen.assemble("n2", e) {
+					got = append(got, m.Data[0])
+					if bytes.Count(m.Data, m.Data[:1]) != sizes[m.Data[0]] {
+						t.Errorf("without the envelopes [%d:%d], message %c is damaged", from, to, m.Data[0])
+					}
+				}
+			}
+			want := slices.DeleteFunc([]byte("abcd"), func(letter byte) bool { return strings.Contains(carried[from:to], string(letter)) })
+			if !bytes.Equal(got, want) {
+				t.Errorf("without the envelopes [%d:%d], %q arrive; want %q", from, to, got, want)
+			}
+		}
+	}
+}
+
+func TestEventsStayAtTheirNode(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *Broker, n *network) {
+		l := new(listener)
+		if err := b.Subscribe(l, Channel, []string{"+switch-master"}, ignore); err != nil {
+			t.Fatal(err)
+		}
+		event := core.Publication{Channel: []byte("+switch-master"), Data: []byte("a")}
+		n.arriving <- &core.Envelope{From: "n2", Start: 1, Msg: &core.Published{Messages: []core.Publication{event}}}
+		n.deliver(1, 9, 0, "") // a gap
+		b.Announce(event)
+		synctest.Wait()
+		if l.got != "a" || len(n.sent) > 0 {
+			t.Errorf("the subscriber got %q, and the peers %d envelopes", l.got, len(n.sent))
 		}
 	})
 }

@@ -5,7 +5,8 @@
 // may have missed a message. The last messages of a process that crashes can vanish unnoticed.
 //
 //	index.go     who has subscribed to what
-//	outbox.go    numbers the messages, packs them into envelopes, and limits their rate
-//	gaps.go      finds lost and late messages
+//	patterns.go  finds the patterns that match a channel
+//	outbox.go    numbers the messages, packs or divides them into envelopes, and limits their rate
+//	gaps.go      finds lost and late messages, and joins the parts of large ones
 //	broker.go    the lock and the goroutines; the other files have no IO and no clock
 package pubsub

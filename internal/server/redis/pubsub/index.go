@@ -7,16 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 )
 
 const (
 	// maxIndexBytes limits the subscriptions of a node. Each counts as subscriptionBytes and its name.
 	maxIndexBytes     = 64 << 20
 	subscriptionBytes = 384
-
-	// maxPatternBytes limits the different patterns of a node together, because it compares each message with all of them.
-	maxPatternBytes = 32 << 10
 )
 
 // Kind says what the name of a subscription is.
@@ -40,29 +37,32 @@ type index struct {
 	bySubscriber map[Subscriber]*subscriptions
 	byName       [kinds]map[string]map[Subscriber]bool
 	bytes        int        // of all subscriptions
-	nameBytes    [kinds]int // of the keys of byName
+	patterns     patternSet // the keys of byName[Pattern]
 }
 
 func newIndex() *index {
-	return &index{bySubscriber: map[Subscriber]*subscriptions{}, byName: [kinds]map[string]map[Subscriber]bool{{}, {}}}
+	return &index{bySubscriber: map[Subscriber]*subscriptions{}, byName: [kinds]map[string]map[Subscriber]bool{{}, {}}, patterns: newPatternSet()}
 }
 
 // checkSpace returns an error unless all names can be added.
 func (x *index) checkSpace(s Subscriber, kind Kind, names []string) error {
-	bytes, patternBytes := x.bytes, x.nameBytes[Pattern]
+	bytes := x.bytes
+	tailBytes := x.patterns.tailBytes
 	for _, name := range names {
 		if !x.byName[kind][name][s] {
 			bytes += subscriptionBytes + len(name)
 		}
 		if kind == Pattern && x.byName[kind][name] == nil {
-			patternBytes += len(name)
+			_, tail := splitPattern(name)
+			tailBytes += len(tail)
 		}
 	}
 	switch {
 	case bytes > maxIndexBytes:
 		return fmt.Errorf("the subscriptions of a node can have %d MiB, of which each takes %d bytes and its name; use more nodes", maxIndexBytes>>20, subscriptionBytes)
-	case patternBytes > maxPatternBytes:
-		return fmt.Errorf("the different patterns at a node can have %d KiB together; subscribe to channels instead", maxPatternBytes>>10)
+	case tailBytes > maxTailBytes:
+		return fmt.Errorf("the different patterns at a node can have %d KiB together, counted from the first wildcard of each; "+
+			"put wildcards last, or subscribe to channels", maxTailBytes>>10)
 	}
 	return nil
 }
@@ -76,7 +76,9 @@ func (x *index) add(now time.Duration, s Subscriber, kind Kind, name string) {
 	}
 	if x.byName[kind][name] == nil {
 		x.byName[kind][name] = map[Subscriber]bool{}
-		x.nameBytes[kind] += len(name)
+		if kind == Pattern {
+			x.patterns.add(name)
+		}
 	}
 	x.bySubscriber[s].names[kind][name] = true
 	x.byName[kind][name][s] = true
@@ -95,7 +97,9 @@ func (x *index) remove(s Subscriber, kind Kind, name string) {
 	}
 	if len(x.byName[kind][name]) == 0 {
 		delete(x.byName[kind], name)
-		x.nameBytes[kind] -= len(name)
+		if kind == Pattern {
+			x.patterns.remove(name)
+		}
 	}
 }
 
@@ -123,19 +127,32 @@ func (x *index) names(s Subscriber, kind Kind) []string {
 	return nil
 }
 
+// wantsMessages reports whether a subscriber receives anything that clients publish.
+func (x *index) wantsMessages(s Subscriber) bool {
+	for kind := range kinds {
+		for name := range x.bySubscriber[s].names[kind] {
+			if !s.IsForEvents(kind, name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // receivers returns each subscription that matches a channel, with its pattern or nil. The caller may remove subscribers meanwhile.
 func (x *index) receivers(channel []byte) iter.Seq2[Subscriber, *string] {
 	return func(yield func(Subscriber, *string) bool) {
+		isEvent := sentinel.IsChannel(string(channel))
 		for s := range x.byName[Channel][string(channel)] {
 			if !yield(s, nil) {
 				return
 			}
 		}
-		for pattern, subscribers := range x.byName[Pattern] {
-			if !syntax.Matches([]byte(pattern), channel) {
-				continue
-			}
-			for s := range subscribers {
+		for pattern := range x.patterns.matching(channel) {
+			for s := range x.byName[Pattern][pattern] {
+				if !isEvent && s.IsForEvents(Pattern, pattern) {
+					continue
+				}
 				if !yield(s, new(pattern)) {
 					return
 				}

@@ -1,0 +1,21 @@
+package core
+
+// RedisOffer is the part of a member's record from which all nodes answer the questions of Redis Sentinel. It is not stored, and
+// releases up to 0.6 ignore it.
+type RedisOffer struct {
+	Addr         string // host:port for clients of Redis; empty: Member.Addr
+	Readiness    Readiness
+	SentinelUsed bool // the member knows that a client uses Sentinel, at any node
+}
+
+// Readiness is a member's own opinion of whether clients should come to it.
+type Readiness uint32
+
+// The values of Readiness. Those that a later release adds count as ReadinessUnknown.
+const (
+	ReadinessUnknown    Readiness = iota // the member has only just started, or runs an older release
+	ReadinessNotServing                  // it starts, stops or is drained, or its disk or certificate has failed
+	ReadinessNoQuorum                    // it reaches too few nodes for a write of any key
+	ReadinessLastChoice                  // it serves, but it leaves the cluster or has a wrong clock
+	ReadinessFull
+)

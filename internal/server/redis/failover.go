@@ -1,0 +1,169 @@
+package redis
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
+)
+
+const (
+	// refreshPause is the least time between two looks at the status. That of a busy node changes far more often.
+	refreshPause = 50 * time.Millisecond
+
+	// dismissEvery is the time from a switch away from this node until it closes its connections, and between two such rounds.
+	// Clients that listen for the switch leave by themselves meanwhile.
+	dismissEvery = 2 * time.Second
+)
+
+// Gossip connects the answers of Sentinel with those of the other nodes.
+type Gossip interface {
+	// Changed returns a channel that is closed when the Backend's status may have changed.
+	Changed() <-chan struct{}
+	// OfferRedis puts an offer into this node's record. It does not wait.
+	OfferRedis(core.RedisOffer)
+}
+
+// SentinelOptions has what a Server needs to answer as Redis Sentinel.
+type SentinelOptions struct {
+	Gossip Gossip                // nil: the server announces nothing by itself
+	Addr   string                // see core.RedisOffer
+	Policy nodestatus.Policy     // the node's quorums
+	TLS    func() nodestatus.TLS // the state of the node's certificate; may be nil
+}
+
+// failover carries out what package sentinel decides. It is safe for concurrent use.
+type failover struct {
+	server   *Server
+	asked    atomic.Bool // see sentinel.Local
+	stopping atomic.Bool
+
+	mu      sync.Mutex // guards the fields below, and keeps announcements in order
+	tracker sentinel.Tracker
+	offered core.RedisOffer   // the latest one that Gossip has got
+	masters []sentinel.Master // of the latest directory that had any
+}
+
+// Announce sends the clients of Sentinel to other nodes, because this one will stop. It keeps serving.
+func (s *Server) Announce() {
+	s.failover.stopping.Store(true)
+	s.failover.refresh()
+}
+
+// noteClient tells the cluster that a client uses Sentinel.
+func (f *failover) noteClient() {
+	if !f.asked.Swap(true) {
+		f.refresh()
+	}
+}
+
+// refresh returns the present answers. It tells peers and subscribers what has changed.
+func (f *failover) refresh() *sentinel.Directory {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := f.server
+	status := s.Backend.Status()
+	d := f.tracker.Update(&status, sentinel.Local{
+		Addr:    s.Sentinel.Addr,
+		Policy:  s.Sentinel.Policy,
+		Refuses: f.stopping.Load() || f.lacksCertificate(),
+		Asked:   f.asked.Load(),
+	})
+	if d.Offer != f.offered && s.Sentinel.Gossip != nil {
+		f.offered = d.Offer
+		s.Sentinel.Gossip.OfferRedis(d.Offer)
+	}
+	// Without clients of Sentinel, the events would only surprise applications that subscribe to *.
+	if d.Offer.SentinelUsed {
+		for _, change := range d.SwitchesSince(f.masters) {
+			s.broker.Announce(change.Events()...)
+			s.Logger.Info("Sentinel names another node", "name", change.Name, "from", change.From.ID, "to", change.To.ID)
+		}
+	}
+	if len(d.Masters) > 0 {
+		f.masters = d.Masters
+	}
+	return d
+}
+
+func (f *failover) lacksCertificate() bool {
+	if f.server.Sentinel.TLS == nil {
+		return false
+	}
+	certificate := f.server.Sentinel.TLS()
+	return certificate.Invalid != "" && !certificate.Optional
+}
+
+// run follows the status of the cluster until ctx ends.
+func (f *failover) run(ctx context.Context) {
+	var rounds dismissals
+	for {
+		changed := f.server.Sentinel.Gossip.Changed()
+		d := f.refresh()
+		// A stopping node keeps its connections for the stop delay, and then Leave ends them.
+		sendsOn := d.Offer.SentinelUsed && d.SendsClientsOn() && !f.stopping.Load()
+		if rounds.isDue(time.Now(), sendsOn, d.Offer.Readiness) {
+			f.dismissClients()
+		}
+		select {
+		case <-time.After(refreshPause):
+		case <-ctx.Done():
+			return
+		}
+		if d.Provisional || sendsOn {
+			continue // the next step depends on the time
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// dismissals decides when a node that sends its clients on closes their connections.
+type dismissals struct {
+	next     time.Time // zero while the node keeps its clients
+	hasBegun bool      // there was a round
+}
+
+func (r *dismissals) isDue(now time.Time, sendsOn bool, own core.Readiness) bool {
+	switch {
+	case !sendsOn:
+		*r = dismissals{}
+		return false
+	case r.next.IsZero():
+		r.next = now.Add(dismissEvery)
+		return false
+	case now.Before(r.next):
+		return false
+	case r.hasBegun && own == core.ReadinessLastChoice:
+		// Clients that have come back know only this address, and the node still serves them. A node that is cut off goes
+		// on, because the others name it until they notice the cut.
+		return false
+	}
+	r.next = now.Add(dismissEvery)
+	r.hasBegun = true
+	return true
+}
+
+// dismissClients ends the connections for data. Clients such as redis-py listen for no events, and ask again only when they connect.
+func (f *failover) dismissClients() {
+	for _, t := range f.server.open.List() {
+		if t.usesSentinel.Load() {
+			continue
+		}
+		t.mu.Lock()
+		overdue := t.leaving
+		t.mu.Unlock()
+		if overdue {
+			t.Drop() // a connection that many callers share may never be idle
+		} else {
+			f.server.background.Go(t.leave) // with TLS, it can wait for the client
+		}
+	}
+}

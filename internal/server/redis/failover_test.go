@@ -1,0 +1,132 @@
+package redis
+
+import (
+	"bufio"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// stagedCluster is a cluster without keys, whose status the test sets.
+type stagedCluster struct {
+	rules.Pipeline
+	noPeers
+	status atomic.Pointer[core.ClusterStatus]
+	agreed atomic.Uint32
+}
+
+func (c *stagedCluster) Status() core.ClusterStatus { return *c.status.Load() }
+func (c *stagedCluster) Agreed() core.Format        { return core.Format(c.agreed.Load()) }
+func (*stagedCluster) Mono() time.Duration          { return 0 }
+func (*stagedCluster) Process()                     {}
+func (*stagedCluster) OfferRedis(core.RedisOffer)   {}
+
+func (*stagedCluster) Changed() <-chan struct{} {
+	always := make(chan struct{})
+	close(always)
+	return always
+}
+
+// stage sets the members, as in coretest.Status, and the clock of this node.
+func (c *stagedCluster) stage(t *testing.T, members string, clock core.ClockState) {
+	st := coretest.Status(t, members)
+	st.Clock = clock
+	for i := range st.Members {
+		st.Members[i].Addr = fmt.Sprint("host:", i+1)
+		st.Members[i].Redis.Readiness = core.ReadinessFull
+	}
+	c.status.Store(st)
+}
+
+// exchange sends a command, and returns the first line of the reply, or "" if the connection has ended.
+type exchange func(args ...string) string
+
+func withStagedCluster(t *testing.T, test func(t *testing.T, c *stagedCluster, connect func() exchange)) {
+	bubble.Test(t, func(t *testing.T) {
+		c := new(stagedCluster)
+		c.stage(t, "aaa", core.ClockRight)
+		s := New(Options{
+			Backend: c, Peers: c, Sentinel: SentinelOptions{Gossip: c},
+			Limits: rules.Limits{MaxValueBytes: 1 << 10, Timeout: time.Second}, Logger: slog.New(slog.DiscardHandler),
+		})
+		t.Cleanup(s.Close)
+		test(t, c, func() exchange {
+			near, far := net.Pipe()
+			t.Cleanup(func() { _ = near.Close() })
+			go s.serve(far, func() {})
+			return func(args ...string) string {
+				var command writer
+				command.array(len(args))
+				for _, arg := range args {
+					command.text(arg)
+				}
+				_, _ = near.Write(command.b) // the read fails too
+				line, _ := bufio.NewReader(near).ReadString('\n')
+				return strings.TrimSpace(line)
+			}
+		})
+	})
+}
+
+func TestWhenConnectionsAreClosed(t *testing.T) {
+	for name, test := range map[string]struct {
+		members  string
+		clock    core.ClockState
+		question []string
+		closed   [2]bool // a connection from before the fault, and one from after the first round
+	}{
+		"cut off":                    {"add", core.ClockRight, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{true, true}},
+		"cut off, Sentinel not used": {"add", core.ClockRight, []string{"PING"}, [2]bool{false, false}},
+		"wrong clock":                {"aaa", core.ClockWrong, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{true, false}},
+		"dead peer":                  {"ada", core.ClockRight, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{false, false}},
+	} {
+		withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+			asker := connect()
+			asker(test.question...)
+			for round, want := range test.closed {
+				data := connect()
+				c.stage(t, test.members, test.clock)
+				time.Sleep(2 * dismissEvery)
+				if closed := data("PING") == ""; closed != want {
+					t.Errorf("%s: connection %d is closed: %v", name, round, closed)
+				}
+			}
+			if asker("PING") != "+PONG" {
+				t.Errorf("%s: the connection to Sentinel is closed", name)
+			}
+		})
+	}
+}
+
+func TestLargeMessagesNeedTheirFormat(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+		send := connect()
+		for _, test := range []struct {
+			agreed  core.Format
+			command string
+			size    int
+			want    string
+		}{
+			{core.FormatSummaries, "PUBLISH", pubsub.PartBytes, ":0"},
+			{core.FormatSummaries, "PUBLISH", pubsub.PartBytes + 1, "-" + errNoParts},
+			{core.FormatLines, "PUBLISH", core.MaxPublicationData, ":0"},
+			{core.FormatLines, "PUBLISH", core.MaxPublicationData + 1, "-ERR a message can have 2 MiB"},
+			{core.FormatLines, "SET", pubsub.PartBytes, "-ERR an argument has"},
+		} {
+			c.agreed.Store(uint32(test.agreed))
+			if got := send(test.command, "news", strings.Repeat("x", test.size)); !strings.HasPrefix(got, test.want) {
+				t.Errorf("%+v: got %s", test, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,51 @@
+package sentinel
+
+import (
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// IsChannel reports whether clients of Sentinel expect its events on a channel.
+func IsChannel(name string) bool {
+	switch name {
+	case "+switch-master", "+sdown", "-sdown", "+odown", "-odown", "+slave", "+sentinel", "+slave-reconf-done", "+replica-reconf-done":
+		return true
+	}
+	return false
+}
+
+// IsPattern reports whether a pattern is one with which node-redis subscribes to these events.
+func IsPattern(pattern string) bool {
+	return IsChannel(pattern) || pattern == "[-+]sdown" || pattern == "[-+]odown" || pattern == "switch-master"
+}
+
+// Switch says that a name has got another address.
+type Switch struct {
+	Name     string
+	From, To Node
+}
+
+// SwitchesSince returns the names that had other addresses in earlier masters.
+func (d *Directory) SwitchesSince(earlier []Master) (switches []Switch) {
+	for _, old := range earlier {
+		present, ok := d.Master(old.Name)
+		if ok && (present.Host != old.Host || present.Port != old.Port) {
+			switches = append(switches, Switch{Name: old.Name, From: old.Node, To: present.Node})
+		}
+	}
+	return switches
+}
+
+// Events returns the messages that announce the switch.
+func (s Switch) Events() []core.Publication {
+	return []core.Publication{
+		event("+switch-master", s.Name, s.From.Host, s.From.Port, s.To.Host, s.To.Port),
+		// node-redis misses the first message, because its pattern lacks the plus sign. The second one makes it ask again.
+		event("+sdown", "master", s.Name, s.From.Host, s.From.Port),
+	}
+}
+
+func event(channel string, words ...string) core.Publication {
+	return core.Publication{Channel: []byte(channel), Data: []byte(strings.Join(words, " "))}
+}
