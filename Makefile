@@ -149,8 +149,12 @@ deploy-check: build ## test the files for Kubernetes, systemd and Docker, with t
 .PHONY: redis-check
 redis-check: examples/python/.tools/installed examples/javascript/node_modules
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
-	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && \
-		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 -timeout 30m ./... && libraries/lint
+	@cd test/redis && ./check-packages && clients=$$(./install) && server=$$(./install-server) && \
+		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 -timeout 45m ./... && libraries/lint
+
+.PHONY: redis-failover
+redis-failover: build ## the part of redis-check in which seven clients of Sentinel lose their node by a kill
+	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test -count=1 -v -run '^TestSentinel/./^kill$$'
 
 .PHONY: redis-scripts
 redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make redis-scripts SCRIPTS=100000 SEED=1

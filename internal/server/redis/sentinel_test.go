@@ -45,7 +45,12 @@ func TestSentinelNamesThePortForRedis(t *testing.T) {
 }
 
 func TestSentinelOfNodeThatDoesNotServe(t *testing.T) {
-	n := start(t, "n1", func(c *dynamo.Config) { c.Expect = 2 })
+	silentSeed, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = silentSeed.Close() })
+	n := start(t, "n1", func(c *dynamo.Config) { c.Seeds = []string{silentSeed.Addr().String()} })
 	connect(t, n.Addr()).play([]step{
 		{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "nil"},
 		{"SENTINEL MASTERS", "[]"},

@@ -39,9 +39,9 @@ func NewAuthority(tb testing.TB) *Authority {
 }
 
 // Node makes the certificate of a node, and replaces the one before. It returns the names of its files.
-func (a *Authority) Node(name string) certs.Files {
+func (a *Authority) Node(name string, moreHosts ...string) certs.Files {
 	a.tb.Helper()
-	made, err := a.from.Node(id.Node(name), []string{"127.0.0.1"}, time.Now(), time.Hour)
+	made, err := a.from.Node(id.Node(name), append([]string{"127.0.0.1"}, moreHosts...), time.Now(), time.Hour)
 	return a.save(made, err, name)
 }
 

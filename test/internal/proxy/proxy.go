@@ -24,6 +24,7 @@ type Network struct {
 	cut         atomic.Pointer[[]string] // the nodes on one side
 	healed      chan struct{}            // is closed when the cut ends
 	running     sync.WaitGroup
+	nodes       sync.Map // has each *procs.Node as a key
 }
 
 // New returns a network that ends with the test. losesAnswer, which may be nil, gets all data that clients send. If it returns
@@ -38,6 +39,7 @@ func New(t *testing.T, losesAnswer func(node string, request []byte) bool) *Netw
 type link struct {
 	*Network
 	to     string                 // ID of the node
+	in     net.Conn               // from the client or peer
 	isPeer bool                   // only the goroutine for requests uses it
 	from   atomic.Pointer[string] // ID of the peer, once it has sent a message
 	doomed atomic.Bool            // the next answer breaks the connection
@@ -60,6 +62,7 @@ func (n *Network) Start(ctx context.Context, t *testing.T, l net.Listener, node 
 	node.Args = append(node.Args, "--advertise-addr", l.Addr().String())
 	// A node prints only its advertised address. It therefore takes the port of its proxy, at another address of loopback.
 	node.Addr = strings.Replace(l.Addr().String(), "127.0.0.1", "127.0.0.2", 1)
+	n.nodes.Store(node, true)
 	if err := node.Start(ctx, node.Addr); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +88,7 @@ func (n *Network) serve(ctx context.Context, l net.Listener, node *procs.Node) {
 			_ = in.Close()
 			continue
 		}
-		k := &link{Network: n, to: node.ID}
+		k := &link{Network: n, to: node.ID, in: in}
 		n.running.Go(func() { k.forward(ctx, in, out, k.inspect) })
 		n.running.Go(func() { k.forward(ctx, out, in, func([]byte) bool { return !k.doomed.Load() }) })
 	}
@@ -93,6 +96,9 @@ func (n *Network) serve(ctx context.Context, l net.Listener, node *procs.Node) {
 
 // inspect looks at data for the node, which always passes. A peer's first message names its sender first.
 func (k *link) inspect(data []byte) bool {
+	if k.from.Load() == nil && bytes.HasPrefix(data, []byte(tlsHandshake)) {
+		k.from.Store(k.dialerOf(k.in)) // the messages will be encrypted
+	}
 	k.isPeer = k.isPeer || bytes.HasPrefix(data, []byte(tcpframes.Preface))
 	if k.isPeer && k.from.Load() == nil {
 		for _, id := range nodeID.FindAllString(string(data), -1) {

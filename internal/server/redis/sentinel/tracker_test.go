@@ -46,7 +46,7 @@ func TestWhichNodesAreNamed(t *testing.T) {
 		}
 	}
 	wrongClock := func(st *core.ClusterStatus) { st.Clock = core.ClockWrong }
-	leaves := func(st *core.ClusterStatus) { st.Decisions.Leaving = []decision.Disk{st.Members[0].Disk()} }
+	leaves := func(st *core.ClusterStatus) { st.Decisions.Leaving = []decision.Leaving{{Disk: st.Members[0].Disk()}} }
 	drained := func(st *core.ClusterStatus) { st.Serving = false }
 	writesToAll := func(st *core.ClusterStatus) { st.Quorums.W = 3 }
 	type changes = []func(*core.ClusterStatus)

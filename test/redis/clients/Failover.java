@@ -1,0 +1,76 @@
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.masterreplica.MasterReplica;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import org.redisson.Redisson;
+import org.redisson.config.Config;
+import org.redisson.config.ConstantDelay;
+import org.redisson.config.ReadMode;
+import redis.clients.jedis.DefaultJedisClientConfig;
+import redis.clients.jedis.HostAndPort;
+import redis.clients.jedis.RedisSentinelClient;
+
+/** Writes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go. */
+public class Failover {
+    static final String secret = System.getenv("REDIS_SECRET");
+    static final boolean tls = secret != null;
+    static final String user = tls ? "app" : null;
+
+    public static void main(String[] args) {
+        List<HostAndPort> nodes = Arrays.stream(args).skip(1).map(HostAndPort::from).toList();
+        withJedis(args[0], nodes);
+        withLettuce(args[0], nodes);
+        withRedisson(args[0], nodes);
+    }
+
+    static void withJedis(String name, List<HostAndPort> nodes) {
+        var config = DefaultJedisClientConfig.builder().timeoutMillis(2500).user(user).password(secret).ssl(tls).build();
+        var db = RedisSentinelClient.builder().masterName(name).sentinels(new LinkedHashSet<>(nodes))
+            .clientConfig(config).sentinelClientConfig(config).build();
+        repeat("Jedis", () -> db.set("app/Jedis", "v"));
+    }
+
+    static void withLettuce(String name, List<HostAndPort> nodes) {
+        var uri = RedisURI.builder().withSentinelMasterId(name).withTimeout(Duration.ofMillis(2500)).withSsl(tls);
+        if (user != null) uri.withAuthentication(user, secret);
+        for (var node : nodes) {
+            var sentinel = RedisURI.Builder.redis(node.getHost(), node.getPort()).withClientName("sentinel").withSsl(tls);
+            if (user != null) sentinel.withAuthentication(user, secret);
+            uri.withSentinel(sentinel.build());
+        }
+        var db = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, uri.build()).sync();
+        repeat("Lettuce", () -> db.set("app/Lettuce", "v"));
+    }
+
+    static void withRedisson(String name, List<HostAndPort> nodes) {
+        var config = new Config();
+        var servers = config.useSentinelServers().setMasterName(name).setReadMode(ReadMode.MASTER)
+            .setConnectTimeout(2500).setRetryDelay(new ConstantDelay(Duration.ofMillis(250)))
+            .setMasterConnectionMinimumIdleSize(2).setUsername(user).setPassword(secret);
+        nodes.forEach(node -> servers.addSentinelAddress((tls ? "rediss://" : "redis://") + node));
+        var db = Redisson.create(config);
+        var topic = db.getTopic("app/Redisson");
+        topic.addListener(String.class, (channel, message) -> System.out.println("ok Redisson subscriber"));
+        repeat("Redisson", () -> {
+            db.getBucket("app/Redisson").set("v");
+            topic.publish("v");
+        });
+    }
+
+    static void repeat(String client, Runnable write) {
+        Executors.newSingleThreadScheduledExecutor().scheduleWithFixedDelay(() -> {
+            try {
+                write.run();
+                System.out.println("ok " + client);
+            } catch (RuntimeException error) {
+                System.out.println(client + ": " + error);
+            }
+        }, 0, 100, TimeUnit.MILLISECONDS);
+    }
+}

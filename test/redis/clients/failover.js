@@ -1,0 +1,50 @@
+// Writes and publishes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go.
+const { readFileSync } = require("node:fs");
+const { setTimeout: sleep } = require("node:timers/promises");
+const Redis = require("ioredis");
+const { createSentinel } = require("redis");
+
+const [name, ...addrs] = process.argv.slice(2);
+const nodes = addrs.map((addr) => addr.split(":")).map(([host, port]) => ({ host, port: Number(port) }));
+const password = process.env.REDIS_SECRET;
+const username = password && "app";
+const tls = process.env.REDIS_CA && { ca: readFileSync(process.env.REDIS_CA) };
+
+async function work(client, db) {
+  for (;;) {
+    try {
+      await db.set(`app/${client}`, "v");
+      console.log(`ok ${client}`);
+      await db.publish(`app/${client}`, "v");
+    } catch (error) {
+      console.log(`${client}: ${error}`);
+    }
+    await sleep(100);
+  }
+}
+
+async function withIoredis() {
+  const db = new Redis({
+    name, sentinels: nodes, failoverDetector: true,
+    connectTimeout: 1000, sentinelCommandTimeout: 1000, sentinelReconnectStrategy: () => 1000,
+    username, password, sentinelUsername: username, sentinelPassword: password,
+    tls, sentinelTLS: tls, enableTLSForSentinelMode: Boolean(tls),
+  });
+  const subscriber = db.duplicate();
+  for (const connection of [db, subscriber]) connection.on("error", (error) => console.log(`ioredis: ${error}`));
+  await subscriber.on("message", () => console.log("ok ioredis subscriber")).subscribe("app/ioredis");
+  await work("ioredis", db);
+}
+
+async function withNodeRedis() {
+  const reconnectStrategy = (retries) => retries < 1 && 100;
+  const socket = { connectTimeout: 1000, socketTimeout: 2500, reconnectStrategy, tls: Boolean(tls), ...tls };
+  const options = { socket, pingInterval: 1000, username, password };
+  const db = createSentinel({ name, sentinelRootNodes: nodes, nodeClientOptions: options, sentinelClientOptions: options });
+  await db.on("error", console.error).connect();
+  await db.subscribe("app/node-redis", () => console.log("ok node-redis subscriber"));
+  await work("node-redis", db);
+}
+
+withIoredis();
+withNodeRedis();

@@ -1,0 +1,27 @@
+"""Writes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go."""
+
+import os
+import sys
+import time
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+name = sys.argv[1]
+nodes = [(host, int(port)) for host, port in (addr.split(":") for addr in sys.argv[2:])]
+access = {}
+if ca := os.environ.get("REDIS_CA"):
+    access = dict(username="app", password=os.environ["REDIS_SECRET"], ssl=True, ssl_ca_certs=ca)
+
+options = dict(socket_connect_timeout=1, retry=Retry(NoBackoff(), 0), **access)
+sentinel = redis.Sentinel(nodes, sentinel_kwargs=dict(socket_timeout=1, **options))
+db = sentinel.master_for(name, socket_timeout=2.5, **options)
+
+while True:
+    try:
+        db.set("app/redis-py", "v")
+        print("ok redis-py", flush=True)
+    except redis.RedisError as error:
+        print("redis-py:", error, flush=True)
+    time.sleep(0.1)
