@@ -21,7 +21,7 @@ import (
 
 // sentinelClients are the names under which the clients report their successes. Each tries ten times a second.
 var sentinelClients = []string{
-	"redis-py", "ioredis", "node-redis", "go-redis", "Jedis", "Lettuce", "Redisson",
+	"redis-py", "ioredis", "node-redis", "go-redis", "Jedis", "Lettuce", "Redisson", "Lettuce MasterReplica",
 	"ioredis subscriber", "node-redis subscriber", "go-redis subscriber", "Redisson subscriber",
 }
 
@@ -105,11 +105,7 @@ func (c *sentinelCluster) startClients(t *testing.T, addrs []string) *progress {
 	db := newFailoverClient(c.name, addrs, c.user, c.secret, c.tls)
 	t.Cleanup(func() { _ = db.Close() })
 	running.Go(func() { writeWithGoRedis(t.Context(), db, p) })
-	running.Go(func() {
-		for range db.Subscribe(t.Context(), "app/go-redis").Channel() {
-			p.note("ok go-redis subscriber")
-		}
-	})
+	running.Go(func() { receiveWithGoRedis(t.Context(), db, p) })
 	return p
 }
 
@@ -133,5 +129,22 @@ func writeWithGoRedis(ctx context.Context, db *redis.Client, p *progress) {
 		if err != nil {
 			p.note("go-redis: " + err.Error())
 		}
+	}
+}
+
+// receiveWithGoRedis subscribes anew after a silence, because go-redis leaves a subscription at a frozen node.
+func receiveWithGoRedis(ctx context.Context, db *redis.Client, p *progress) {
+	for turns := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-turns {
+		subscription := db.Subscribe(ctx, "app/go-redis")
+		for {
+			received, err := subscription.ReceiveTimeout(ctx, 2500*time.Millisecond)
+			if err != nil {
+				break
+			}
+			if _, ok := received.(*redis.Message); ok {
+				p.note("ok go-redis subscriber")
+			}
+		}
+		_ = subscription.Close()
 	}
 }

@@ -2,6 +2,11 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.masterreplica.MasterReplica;
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.resource.Delay;
+import io.lettuce.core.resource.NettyCustomizer;
+import io.netty.channel.Channel;
+import io.netty.handler.timeout.ReadTimeoutHandler;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.LinkedHashSet;
@@ -15,6 +20,7 @@ import org.redisson.config.ReadMode;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisSentinelClient;
+import redis.clients.jedis.SslOptions;
 
 /** Writes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go. */
 public class Failover {
@@ -30,7 +36,8 @@ public class Failover {
     }
 
     static void withJedis(String name, List<HostAndPort> nodes) {
-        var config = DefaultJedisClientConfig.builder().timeoutMillis(2500).user(user).password(secret).ssl(tls).build();
+        var config = DefaultJedisClientConfig.builder().timeoutMillis(2500).user(user).password(secret)
+            .sslOptions(tls ? SslOptions.defaults() : null).build();
         var db = RedisSentinelClient.builder().masterName(name).sentinels(new LinkedHashSet<>(nodes))
             .clientConfig(config).sentinelClientConfig(config).build();
         repeat("Jedis", () -> db.set("app/Jedis", "v"));
@@ -44,8 +51,16 @@ public class Failover {
             if (user != null) sentinel.withAuthentication(user, secret);
             uri.withSentinel(sentinel.build());
         }
-        var db = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, uri.build()).sync();
-        repeat("Lettuce", () -> db.set("app/Lettuce", "v"));
+        var resources = ClientResources.builder().reconnectDelay(Delay.constant(Duration.ofMillis(250)))
+            .nettyCustomizer(new NettyCustomizer() {
+                public void afterChannelInitialized(Channel channel) { channel.pipeline().addFirst(new ReadTimeoutHandler(3)); }
+            }).build();
+        var db = RedisClient.create(resources, uri.build()).connect();
+        resources.eventExecutorGroup().scheduleAtFixedRate(db.async()::ping, 1, 1, TimeUnit.SECONDS);
+        repeat("Lettuce", () -> db.sync().set("app/Lettuce", "v"));
+
+        var following = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, uri.build());
+        repeat("Lettuce MasterReplica", () -> following.sync().set("app/MasterReplica", "v"));
     }
 
     static void withRedisson(String name, List<HostAndPort> nodes) {

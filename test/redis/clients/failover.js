@@ -42,7 +42,10 @@ async function withNodeRedis() {
   const options = { socket, pingInterval: 1000, username, password };
   const db = createSentinel({ name, sentinelRootNodes: nodes, nodeClientOptions: options, sentinelClientOptions: options });
   await db.on("error", console.error).connect();
-  await db.subscribe("app/node-redis", () => console.log("ok node-redis subscriber"));
+  const listener = () => console.log("ok node-redis subscriber");
+  const subscribe = () => db.subscribe("app/node-redis", listener).catch(console.error);
+  db.on("topology-change", (event) => event.type === "MASTER_CHANGE" && subscribe());
+  await subscribe();
   await work("node-redis", db);
 }
 
