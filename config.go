@@ -155,7 +155,8 @@ type Config struct {
 	// Additional host:port for clients of Redis, such as :6379; if empty, they use the main
 	// address.
 	RedisAddr string
-	// Host:port at which clients of Redis Sentinel reach this node.
+	// Host:port at which clients of Redis Sentinel reach this node; if empty, redis-listen, or
+	// else the advertised address.
 	RedisAdvertiseAddr string
 	// Whether database 0 of Redis accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner

@@ -67,7 +67,8 @@ public class Failover {
         var config = new Config();
         var servers = config.useSentinelServers().setMasterName(name).setReadMode(ReadMode.MASTER)
             .setConnectTimeout(2500).setRetryDelay(new ConstantDelay(Duration.ofMillis(250)))
-            .setMasterConnectionMinimumIdleSize(2).setUsername(user).setPassword(secret);
+            .setMasterConnectionMinimumIdleSize(2)
+            .setUsername(user).setPassword(secret).setSentinelUsername(user).setSentinelPassword(secret);
         nodes.forEach(node -> servers.addSentinelAddress((tls ? "rediss://" : "redis://") + node));
         var db = Redisson.create(config);
         var topic = db.getTopic("app/Redisson");
