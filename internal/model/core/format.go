@@ -60,7 +60,8 @@ const (
 	// FormatSummaries adds the summaries and excerpts of large sets and maps, and stored records that end with changes.
 	FormatSummaries Format = 18
 
-	// FormatLines adds lines of decisions, published messages in parts, and the open promises and full disks of the owners of guarded keys.
+	// FormatLines adds lines of decisions, large transactions, and the open promises and full disks of the owners of guarded keys.
+	// Published messages can have several parts.
 	FormatLines Format = 19
 
 	// FormatNewest is the newest format that this node reads.

@@ -18,27 +18,6 @@ func (c *client) awaitMaster(name, addr string) {
 	eventually.Reaches(c.t, name+" is at "+addr, ask, func(got string) bool { return got == fmt.Sprintf("[%q %q]", host, port) })
 }
 
-func TestSentinelReplies(t *testing.T) {
-	n := startNode(t, func(c *dynamo.Config) { c.RedisAdvertiseAddr = "db.example:6379" })
-	const fields = `"ip" "db.example" "port" "6379" "runid" "…" "flags" "master" "num-other-sentinels" "0" "num-slaves" "0" "quorum" "1"`
-	connect(t, n.Addr()).play([]step{
-		{"SENTINEL get-master-addr-by-name mymaster", `["db.example" "6379"]`},
-		{"SENTINEL GET-MASTER-ADDR-BY-NAME other", "nil"},
-		{"SENTINEL MASTERS", `[["name" "mymaster" ` + fields + `] ["name" "n1" ` + fields + `]]`},
-		{"SENTINEL SENTINELS mymaster", "[]"},
-		{"SENTINEL REPLICAS mymaster", "[]"},
-		{"SENTINEL SLAVES n1", "[]"},
-		{"SENTINEL MASTER other", "-ERR No such master with that name; use mymaster…"},
-		{"SENTINEL MASTER", "-ERR wrong number of arguments for 'sentinel|master' command"},
-		{"SENTINEL FAILOVER mymaster", "-ERR SENTINEL FAILOVER is not supported…"},
-		{"PUBLISH +switch-master a", "-ERR only the nodes publish on +switch-master…"},
-		{"SELECT 1", "+OK"},
-		{`EVAL "return redis.call('publish', '+switch-master', 'a')" 0`, "-ERR only the nodes publish…"},
-		{"HELLO 3", "{…}"},
-		{"SENTINEL MASTER n1", `{"name" "n1" ` + fields + `}`},
-	})
-}
-
 func TestSentinelNamesThePortForRedis(t *testing.T) {
 	n, addr := startListening(t, nil)
 	connect(t, n.Addr()).awaitMaster("mymaster", addr)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -89,22 +90,31 @@ type collection struct {
 // on returns a handler for keys that have a type or are missing.
 func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
 	return func(k *key, args [][]byte) Reply {
-		f, valid := decodeFields(k.Data)
-		switch {
-		case k.isNot(typ):
-			return Error(syntax.ErrWrongType)
-		case k.Exists() && !valid:
-			return Error(errUnreadable)
+		c, line := k.open(typ)
+		if line != "" {
+			return Error(line)
 		}
-		return h(collection{k, typ, f}, args)
+		return h(c, args)
 	}
+}
+
+// open returns a key that has a type or is missing as a collection, or an error line.
+func (k *key) open(typ types.Type) (c collection, line string) {
+	f, valid := decodeFields(k.Data)
+	switch {
+	case k.isNot(typ):
+		return c, syntax.ErrWrongType
+	case k.Exists() && !valid:
+		return c, errUnreadable
+	}
+	return collection{k, typ, f}, ""
 }
 
 // save replaces the fields, and returns the reply unless they are too many. The key ends with its last field.
 func (c collection) save(f fields, reply Reply) Reply {
 	switch {
 	case len(f) > max(types.MaxFields, len(c.fields)): // a merged key of database 0 can have more
-		return Error(fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
+		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
 	case len(f) == 0:
 		c.remove()
 	default:

@@ -10,11 +10,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func sortedSetCommands() []Spec {
-	return []Spec{
+func sortedSetCommands() []row {
+	return []row{
 		{"zadd", -4, Reads | Writes, 0, zadd}, // with INCR it shows a score
 		{"zincrby", 4, Reads | Writes, 0, zincrby},
 		{"zrem", -3, Writes, 0, zrem},
@@ -141,7 +142,7 @@ func (r ranking) reply(withScores bool) Reply {
 }
 
 func tooManyMembers() Reply {
-	return Error(fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys", types.MaxFields))
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys", types.MaxFields))
 }
 
 func zrem(k *key, names [][]byte) Reply {

@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -66,21 +67,19 @@ const Past = 1
 // IsPast reports whether the value expires before it is written.
 func (e Expiry) IsPast(now int64) bool { return e.At != 0 && e.At <= now }
 
-// ParseExpiry returns the expiry for a positive number, or an error line.
-func ParseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
-	e, line := ParseAnyExpiry(arg, u, command, now)
-	if line == "" && e.At == Past {
-		return e, invalidExpiry(command)
-	}
-	return e, line
-}
+// ttlLimit ends the error line for a TTL above contract.MaxTTL.
+const ttlLimit = "; the TTL can be at most 100 years"
+
+// ExceedsLimit reports whether an error line of Write.Resolve is about a limit that Redis does not have.
+func ExceedsLimit(line string) bool { return strings.HasSuffix(line, ttlLimit) }
 
 func invalidExpiry(command string) string {
 	return "ERR invalid expire time in '" + command + "' command"
 }
 
-// ParseAnyExpiry is ParseExpiry for any number. Those below 1 are past, unless they overflow as milliseconds, which Redis refuses.
-func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
+// parseExpiry returns the expiry for a number, or an error line. Numbers below 1 are past, unless they overflow as
+// milliseconds, which Redis refuses.
+func parseExpiry(arg []byte, u Unit, command string, now int64) (Expiry, string) {
 	n, ok := types.Number(arg)
 	if !ok {
 		return Expiry{}, ErrInteger
@@ -95,7 +94,7 @@ func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, stri
 	case n <= 0:
 		return Expiry{Given: true, At: Past}, ""
 	case n > (latest-from)/int64(u.size):
-		return Expiry{}, invalidExpiry(command) + "; the TTL can be at most 100 years"
+		return Expiry{}, invalidExpiry(command) + ttlLimit
 	}
 	e := Expiry{Given: true, At: from + n*int64(u.size)}
 	if !u.absolute {
@@ -104,23 +103,8 @@ func ParseAnyExpiry(arg []byte, u Unit, command string, now int64) (Expiry, stri
 	return e, ""
 }
 
-// ParseGetEx returns the expiry in the options of GETEX, or an error line.
-func ParseGetEx(options [][]byte, now int64) (Expiry, string) {
-	if len(options) == 0 {
-		return Expiry{}, ""
-	}
-	u, ok := unitOf(options[0])
-	switch {
-	case len(options) == 1 && Is(options[0], "persist"):
-		return Expiry{Given: true}, ""
-	case len(options) != 2 || !ok:
-		return Expiry{}, ErrSyntax
-	}
-	return ParseExpiry(options[1], u, "getex", now)
-}
-
-// ParseConditions returns the conditions in the options of EXPIRE, or an error line.
-func ParseConditions(options [][]byte) (c types.Condition, line string) {
+// parseConditions returns the conditions in the options of EXPIRE, or an error line.
+func parseConditions(options [][]byte) (c types.Condition, line string) {
 	for _, option := range options {
 		switch {
 		case Is(option, "nx"):
