@@ -25,14 +25,14 @@ async function work(client, db) {
 
 async function withIoredis() {
   const db = new Redis({
-    name, sentinels: nodes, failoverDetector: true,
-    connectTimeout: 1000, sentinelCommandTimeout: 1000, sentinelReconnectStrategy: () => 1000,
+    name, sentinels: nodes, socketTimeout: 2500, connectTimeout: 1000, sentinelCommandTimeout: 1000,
     username, password, sentinelUsername: username, sentinelPassword: password,
     tls, sentinelTLS: tls, enableTLSForSentinelMode: Boolean(tls),
   });
   const subscriber = db.duplicate();
   for (const connection of [db, subscriber]) connection.on("error", (error) => console.log(`ioredis: ${error}`));
   await subscriber.on("message", () => console.log("ok ioredis subscriber")).subscribe("app/ioredis");
+  setInterval(() => subscriber.ping().catch(console.error), 1000);
   await work("ioredis", db);
 }
 
