@@ -81,9 +81,9 @@ func (t *session) check(c *call, args [][]byte) string {
 			continue // a placeholder, which the script cannot use
 		}
 		key, err := rules.KeyOf(arg)
-if err != nil { // Redis takes empty and long keys
-c.countRefusal(cmd.name, refusal.Limit)
-} else if t.access != nil {
+		if err != nil { // Redis takes empty and long keys
+			c.countRefusal(cmd.name, refusal.Limit)
+		} else if t.access != nil {
 			err = t.mayUse(cmd, key)
 		}
 		if err != nil {
