@@ -46,6 +46,7 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
+	RedisAdvertise  string  // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
 	LocalConditions bool    // see redis.Options
 	RedisUnordered  []uint8 // see redis.Options.Unordered
 
