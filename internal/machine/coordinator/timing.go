@@ -31,5 +31,8 @@ func (r *request) keyBytes() int {
 	if r.found.partial.indexed {
 		return r.found.partial.bytes
 	}
-	return r.found.own.DataBytes()
+	if len(r.found.own.Versions) == 0 {
+		return 0
+	}
+	return r.found.own.Size()
 }

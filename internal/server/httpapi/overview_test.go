@@ -14,12 +14,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/overview"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // withConsole returns a server like s that has a console, and stores so many keys.
 func withConsole(s *checkedServer, keys uint64) *checkedServer {
 	o := s.Options
 	o.Console = &Console{Release: "v1.2.3", History: new(history.History), Events: new(history.Events), Keys: func() uint64 { return keys }}
+	o.Top = top.NewRecorder("n1", withoutDisk{o.Backend})
 	o.Peers = nodehttp.New(nodehttp.Options{})
 	return newChecked(o)
 }

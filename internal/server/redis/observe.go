@@ -50,19 +50,32 @@ func (u *usage) add(r *core.Result) {
 
 // beginObserving notes who has sent a call, and when it begins. The caller reads the commands, and holds t.mu.
 func (t *session) beginObserving(c *call) {
-	if t.client == nil || t.client.name != t.name || t.client.access != t.access {
+	began := time.Since(t.server.began)
+	known := &t.client
+	if known.sender == nil || known.name != t.name || known.access != t.access {
 		described := top.Client{Interface: top.Redis, Address: t.conn.RemoteAddr().String(), User: t.access.ClaimedName(), Name: t.name}
-		t.client = &namedClient{name: t.name, access: t.access, sender: top.NewSender(described)}
+		*known = observedClient{name: t.name, access: t.access, sender: top.NewSender(described)}
 	}
-	c.observed = observed{sender: t.client.sender, began: time.Since(t.server.began)}
-	c.observed.logged = c.command != nil && t.server.Logger.Enabled(t.ctx, slog.LevelDebug)
+	if began >= known.levelUntil { // a program that embeds the node can change the level at any time
+		known.logged = t.server.Logger.Enabled(t.ctx, slog.LevelDebug)
+		known.levelUntil = began + keepLogLevel
+	}
+	c.observed.sender = known.sender
+	c.observed.began = began
+	c.observed.logged = known.logged && c.command != nil
 }
 
-// namedClient is the sender of a session's commands, until its name or its user changes.
-type namedClient struct {
+// keepLogLevel is for how long a session remembers the level of the log.
+const keepLogLevel = time.Second
+
+// observedClient has what is the same for many calls of a session, and too costly to find out for each.
+type observedClient struct {
+	sender *top.Sender // nil before the first call; valid while the session has the next two
 	name   string
 	access *users.Session
-	sender *top.Sender
+
+	logged     bool          // the log has the level debug
+	levelUntil time.Duration // since Server.began; logged is valid until then
 }
 
 // countKey counts the finished work on one of the call's keys.

@@ -72,12 +72,12 @@ type input struct {
 	in      reader
 	polled  *poll.Watch    // nil if the connection always has a goroutine of its own
 	access  *users.Session // says what the client may do
-	client  *namedClient   // nil before the first command
-	fresh   bool           // calls were added since the last endBatch
-	started int            // keys of commands since execute has called Process
-	ends    error          // why the connection ends after the present command, or nil
-	jobs    []*batch.Job   // for guarded keys, until the goroutine waits or the connection rests
-	hurried bool           // the connection has a read deadline, because a large command is arriving
+	client  observedClient
+	fresh   bool         // calls were added since the last endBatch
+	started int          // keys of commands since execute has called Process
+	ends    error        // why the connection ends after the present command, or nil
+	jobs    []*batch.Job // for guarded keys, until the goroutine waits or the connection rests
+	hurried bool         // the connection has a read deadline, because a large command is arriving
 	silence silence
 	// delayed is true if a call since the last endBatch has waited for other keys. The calls behind it have then waited too.
 	delayed  bool

@@ -3,6 +3,7 @@ package top
 import (
 	"context"
 	"hash/maphash"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,13 @@ const (
 	DefaultRows = 10
 )
 
+// Beyond exactRequests in an interval, one in sampleEach of the requests with less than smallBytes counts, with that weight.
+const (
+	exactRequests = 2000
+	sampleEach    = 16
+	smallBytes    = 16 << 10
+)
+
 // Source has what a node measures anyway.
 type Source interface {
 	Status() core.ClusterStatus
@@ -40,6 +48,7 @@ type Recorder struct {
 	// These fields count the present interval.
 	keys, clients table
 	slowCount     atomic.Uint64
+	exact         atomic.Uint64 // small requests that were counted one by one
 
 	mu    sync.Mutex // guards the fields below, and is held while the tables are read
 	began reading    // at the beginning of the present interval
@@ -68,6 +77,17 @@ func (r *Recorder) Count(q *Request) {
 		return
 	}
 	l := Load{Requests: 1, Bytes: uint64(len(q.Target.Name) + q.Bytes), Size: q.size()}
+	switch {
+	case l.Bytes >= smallBytes: // a few large requests can be the cause, and a sample would miss them
+	case r.exact.Load() < exactRequests:
+		r.exact.Add(1)
+	case rand.N(sampleEach) == 0:
+		l.Requests *= sampleEach
+		l.Bytes *= sampleEach
+	default:
+		// The tables are seldom in the CPU's cache, so counting each get would take 1 % of its time.
+		return
+	}
 	r.clients.add(Target{Name: q.Sender.id}, l)
 	if len(q.Target.Name) > 0 {
 		r.keys.add(q.Target, l)
@@ -100,6 +120,7 @@ func (r *Recorder) endInterval() {
 	}
 	r.past = append(r.past, period{began: r.began, keys: keys.trimmed(), clients: clients.trimmed(), total: total, slow: r.slowCount.Swap(0)})
 	r.began = now
+	r.exact.Store(0)
 }
 
 // sum returns the counts of the present interval and of up to n intervals before it.

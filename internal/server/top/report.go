@@ -80,7 +80,7 @@ func keyOf(t Target) Key {
 	return k
 }
 
-// Load counts requests. The counts are never too high. They can be too low for a key or client with a small share.
+// Load counts requests. The counts are estimates, which are good for a key or client with a large share.
 type Load struct {
 	Requests uint64 `json:"requests"`
 	Bytes    uint64 `json:"bytes"`

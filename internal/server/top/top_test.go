@@ -32,6 +32,9 @@ func get(key string, took time.Duration) *Request {
 	return &Request{Sender: shop, Operation: "get", Target: Target{Name: []byte(key)}, Code: core.CodeOK, Measured: core.Measured{Took: took}}
 }
 
+// isNear allows an error of 15 %. For 50,000 requests, that is more than eight standard deviations of the sample.
+func isNear(got, want uint64) bool { return got > want*85/100 && got < want*115/100 }
+
 func TestBusyKeyAmongAMillion(t *testing.T) {
 	r := NewRecorder("n1", new(fakeNode))
 	other := get("", 0)
@@ -52,16 +55,16 @@ func TestBusyKeyAmongAMillion(t *testing.T) {
 		}
 	}
 	report := r.Report()
-	if got := report.KeysByRequests[0]; got.Text != "busy" || got.Requests > busyRequests || got.Requests < busyRequests*99/100 {
+	if got := report.KeysByRequests[0]; got.Text != "busy" || !isNear(got.Requests, busyRequests) {
 		t.Errorf("the busiest key is %+v; want busy with %d requests", got, busyRequests)
 	}
 	if got := report.KeysByBytes[0]; got.Text != "large" || got.Requests != 3 || got.Size != 3_600_000 {
 		t.Errorf("the key with the most bytes is %+v", got)
 	}
-	if got := report.KeysByRequests[2]; got.Requests != 1 {
+	if got := report.KeysByRequests[2]; got.Requests > sampleEach {
 		t.Errorf("a key with one request is shown as %+v", got)
 	}
-	if report.Requests != 1_000_003+busyRequests || len(report.KeysByRequests) != MaxRows {
+	if !isNear(report.Requests, 1_000_000+busyRequests) || len(report.KeysByRequests) != MaxRows {
 		t.Errorf("%d requests, %d rows", report.Requests, len(report.KeysByRequests))
 	}
 }

@@ -44,8 +44,8 @@ func Commands() []*cobra.Command {
 		Use:   "top",
 		Short: "Show the busiest keys and clients, and slow requests",
 		Long: `Show the busiest keys and clients of the last minute, by requests and by bytes,
-for all nodes and interfaces together. Above them are the nodes, the slowest disk
-first, with their background work. Nodes that do not answer are named.
+for all nodes and interfaces together. Above them are the nodes, the slowest
+disk first, with their background work. Nodes that do not answer are named.
 
 --slow shows requests that took 10 ms or more, and what each mostly waited for:
 the queue, CPU or disk of its node, a peer, or a held key.
