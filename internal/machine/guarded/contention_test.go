@@ -94,6 +94,21 @@ func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 	}
 }
 
+func TestWaitingRequestReturnsToTheFirstOwner(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.beginLarge(incrementAll).before(core.CommitStep)
+	owners := slices.Clone(c.nodes["a"].ownersOf(0))
+	c.judge("d", "abc", core.Alive)
+	c.at("x").submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.Queue = nil // so d asks the second owner
+	c.run("abcd", avoidFor+2*peerTimeout)
+	for _, owner := range owners[:2] {
+		if len(c.nodes[owner].blocked) == 0 {
+			t.Errorf("the read has not waited at %v", owner)
+		}
+	}
+}
+
 func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 	for nodes, want := range map[string]bool{"abc": true, "a": false} {
 		c := newCluster(t, "abc")

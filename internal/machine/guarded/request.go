@@ -324,7 +324,9 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 	case !r.awaits(from) || now.Mono >= r.Deadline:
 	case a.Again:
 		r.contended = r.Deadline-now.Mono < transactionPatience
-		r.asked = r.asked[:len(r.asked)-1]
+		// The request returns to the first live owner, which may have been slow only once. The other nodes reserve the key
+		// and end their holds there, so at another proposer it would never get its turn.
+		r.asked = r.asked[:0]
 		r.askNext(now, out)
 	default:
 		if r.refusal != core.CodeNotReady || a.Code != core.CodeWrongClock { // a clock that is not compared yet may be right

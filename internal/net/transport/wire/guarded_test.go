@@ -130,7 +130,7 @@ func breakGuarded() map[string]breaks {
 		"the key of a scan: the key has 0":  breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
 		"a hold names no last key":          breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
 		"only holds and commits":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 128 held keys":        breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 128) }),
+		"a commit has 1024 held keys":       breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
 		"a restored version is":             breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
 		"a guarded value has 1048577 bytes": breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
 		"the end of a guarded value is -1":  breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
