@@ -18,7 +18,8 @@ func (l *loop) beginTiming(now core.Now, q *core.Request) {
 
 // endTiming adds to a reply how long its request took, and why.
 func (l *loop) endTiming(now time.Duration, r *core.Reply) {
-	timing, measured := &r.Request.Timing, &r.Result.Measured
+	timing := &r.Request.Timing
+	measured := &r.Result.Measured
 	timing.Charge(l.drainBegan, core.CauseQueue) // time that no machine has charged, as before a refusal
 	timing.Charge(now, core.CauseCPU)
 	measured.Took = now - r.Request.Arrived

@@ -101,7 +101,7 @@ type carrier interface {
 func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
 	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
 	t.waiters = map[uint64]*call{}
-	t.nameClient()
+	t.nameClient(ctx)
 	t.sender = frame.NewSender(over, t)
 	return t
 }
@@ -191,7 +191,7 @@ func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) err
 	if d.authorization != "" {
 		t.access.Identify(d.authorization)
 		d.authorization = "" // it may be large
-		t.nameClient()
+		t.nameClient(ctx)
 	}
 	if len(d.cancelled) > 0 {
 		t.cancel(d.cancelled)

@@ -31,12 +31,12 @@ type streamWithSender struct {
 func (s streamWithSender) Context() context.Context { return s.ctx }
 
 // nameClient lets further requests count for the client of the session's context, as the user that it has named last.
-func (t *session) nameClient() {
+func (t *session) nameClient(ctx context.Context) {
 	var c top.Client
-	if from := top.SenderOf(t.ctx); from != nil {
+	if from := top.SenderOf(ctx); from != nil {
 		c = from.Client
 	}
 	c.User = t.access.ClaimedName()
 	t.client = top.NewSender(c)
-	top.SetClient(t.ctx, c)
+	top.SetClient(ctx, c)
 }

@@ -42,7 +42,8 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	q.requestID = w.Header().Get(HeaderRequestID)
 	report := s.collectTop(r.Context(), q, limit)
 	s.overviews.Release(1) // before the answer, which a client may read slowly
-	ctx, session := r.Context(), s.sessionOf(r)
+	ctx := r.Context()
+	session := s.sessionOf(r)
 	report.Hide(func(name string) bool { return session.Check(ctx, users.NeedOfOp(core.OpGet), name) == nil })
 	s.writeJSON(w, http.StatusOK, report)
 }

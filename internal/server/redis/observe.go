@@ -80,7 +80,8 @@ type observedClient struct {
 
 // countKey counts the finished work on one of the call's keys.
 func (c *call) countKey(key []byte, u usage) {
-	t, o := c.session, &c.observed
+	t := c.session
+	o := &c.observed
 	t.server.Top.Count(&top.Request{Sender: o.sender, Target: top.Target{Space: c.database, Name: key}, Bytes: u.bytes, Measured: u.slowest})
 	t.mu.Lock()
 	o.counted = true
@@ -114,7 +115,8 @@ func (c *call) endObserving() {
 	if c.command == nil {
 		return
 	}
-	s, o := c.session.server, &c.observed
+	s := c.session.server
+	o := &c.observed
 	o.took = time.Since(s.began) - o.began
 	if !o.counted {
 		o.bytes = int(c.held.Load())
