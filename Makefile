@@ -157,6 +157,11 @@ redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make re
 	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 24h -run '^TestGeneratedScripts$$' -scripts.count=$(SCRIPTS) -scripts.seed=$(SEED)
 
+.PHONY: redis-load
+redis-load: build ## measure rate limiters and a lock with 150 callers, beside Redis 7.2: make redis-load BENCH=redisson
+	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && REDIS_CLIENTS=$$clients REDIS_SERVER=$$server \
+		$(GO) test -count=1 -v -timeout 30m -run '^TestLoad$$/$(BENCH)' -load.time=5s
+
 .PHONY: openapi-check
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1
 	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
