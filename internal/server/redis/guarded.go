@@ -21,7 +21,6 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	table := newTable()
 	about := map[string]string{ // of the commands that differ from database 0
 		"set":           "replaces a value; with NX, XX, EX, PX, EXAT, PXAT, KEEPTTL and GET",
-		"setnx":         "SET with NX",
 		"msetnx":        "sets several values if none of the keys exists",
 		"rename":        "moves a value to another key in one step",
 		"renamenx":      "RENAME unless the new key exists",
@@ -29,10 +28,14 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"setrange":      "replaces a part of a value",
 		"incrbyfloat":   "adds a fraction to a number",
 		"hincrbyfloat":  "adds a fraction to the number in a field",
-		"hsetnx":        "sets a field unless it exists",
 		"spop":          "removes members of a set at random",
 		"srandmember":   "members of a set at random",
 		"guard.version": "the value of a key and its version, which is a fencing token",
+	}
+	for _, writer := range syntax.Writers() {
+		if about[writer.Name] == "" {
+			about[writer.Name] = writer.About
+		}
 	}
 	maps.Copy(about, sortedSetCommands())
 	for name, spec := range specs {
@@ -98,6 +101,15 @@ func showsPrevious(args [][]byte) bool {
 	return slices.ContainsFunc(args[3:], func(arg []byte) bool { return syntax.Is(arg, "get") })
 }
 
+// cloneAll copies arguments that are needed after the handler has returned.
+func cloneAll(args [][]byte) [][]byte {
+	out := make([][]byte, len(args))
+	for i := range args {
+		out[i] = append([]byte{}, args[i]...)
+	}
+	return out
+}
+
 // sizeOf returns the memory of a command with these arguments, in bytes.
 func sizeOf(args [][]byte) int64 { return jobBytes + bytesOf(args) }
 
@@ -135,6 +147,8 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
+	case len(cmd.Others) > 0 && !batch.FitsReceipt(cmd.Keys()):
+		c.unsupported(refusal.Limit, tooLongKeys())
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -161,7 +175,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
 		} else {
 			then(r.Reply)
 		}
@@ -179,6 +193,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Done = func(r batch.Result) {
+		c.countJob(j)
 		done(r)
 		c.endKey()
 		if c.end() {
