@@ -61,6 +61,7 @@ const (
 	FormatSummaries Format = 18
 
 	// FormatLines adds lines of decisions, large transactions, and the open promises and full disks of the owners of guarded keys.
+	// Published messages can have several parts.
 	FormatLines Format = 19
 
 	// FormatNewest is the newest format that this node reads.

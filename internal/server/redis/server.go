@@ -33,6 +33,7 @@ type Peers interface {
 type Options struct {
 	Backend     rules.Pipeline
 	Peers       Peers
+	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
 	Tracer      rules.Tracer      // nil: no traces
@@ -59,6 +60,7 @@ type Server struct {
 	refusals  refusal.Counts
 	waits     orderWaits
 	broker    *pubsub.Broker
+	failover  *failover
 	batches   *batch.Runner
 	scripts   *script.Engine
 	needs     needs
@@ -74,9 +76,9 @@ type Server struct {
 	flushes   [core.MaxDatabase + 1]flushQueue // by database
 	previous  atomic.Bool                      // returnsPrevious is true, and stays so
 
-	stop       context.CancelFunc // ends watchRights, and closes stopped
+	stop       context.CancelFunc // ends watchRights and failover.run, and closes stopped
 	stopped    <-chan struct{}    // ends the pauses of commands that try again
-	background sync.WaitGroup     // watchRights, and the goroutines that close subscribers
+	background sync.WaitGroup     // watchRights, failover.run, and the goroutines that close connections
 }
 
 // New returns a Server.
@@ -90,6 +92,10 @@ func New(o Options) *Server {
 	s.batches = batch.New(batch.Options{Do: s.do, Stopped: s.stopped, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
 	s.conns = frame.NewAsyncServer(s.serve)
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
+	s.failover = &failover{server: s}
+	if o.Sentinel.Gossip != nil {
+		s.background.Go(func() { s.failover.run(ctx) })
+	}
 	if o.Users != nil {
 		s.background.Go(func() { s.watchRights(ctx) })
 	}

@@ -36,6 +36,7 @@ func newTable() map[string]*command {
 	for _, cmd := range slices.Concat(
 		connectionCommands(), waitCommands(), infoCommands(), slowlogCommands(), writingCommands(),
 		listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
+		sentinelCommands(),
 	) {
 		if table[cmd.name] != nil {
 			panic("redis: the table has " + cmd.name + " twice")
