@@ -235,7 +235,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, SetAside: s.SetAside, Watches: p.watches,
+		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, SetAside: s.SetAside, Watches: p.watches, Uncounted: p.Runtime,
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},

@@ -41,6 +41,8 @@ const (
 type Options struct {
 	Backend rules.Backend
 	Limits  rules.Limits
+	// Uncounted executes the requests that dynamo top leaves out. nil means Backend.
+	Uncounted rules.Backend
 	// Watches runs the watches and the reads that wait.
 	Watches *rules.Watches
 	// Policy says which quorums requests have by default.

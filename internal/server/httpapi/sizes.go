@@ -45,7 +45,8 @@ func (s *Server) readSizes(r *http.Request, q sizesQuery) (sizes.Report, core.Re
 		return sizes.Page(r.Context(), s.Backend, q.Query, q.cursor)
 	}
 	q.Timeout = cmp.Or(q.Timeout, sizes.SampleTimeout)
-	return sizes.Sample(r.Context(), s.Backend, q.Query)
+	// The console takes a sample beside its table of the busiest clients, in which the operator would otherwise stand first.
+	return sizes.Sample(r.Context(), cmp.Or(s.Uncounted, s.Backend), q.Query)
 }
 
 func (s *Server) parseSizes(rawQuery string) (q sizesQuery, err error) {
