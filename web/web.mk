@@ -22,7 +22,7 @@ web: web/node_modules ## build the console's bundle, which is committed
 
 .PHONY: web-pictures
 web-pictures: ## take the screenshots of the console for docs/img, in four minutes
-	@cd web/console && $(GO) test -count=1 -run '^TestPictures$$' -pictures $(ROOT)/docs/img
+	@cd web/console && $(GO) test -count=1 -run '^TestPictures' -pictures $(ROOT)/docs/img
 
 .PHONY: web-large
 web-large: ## measure the console of a node with a million keys in a cluster of 50: make web-large WARM_UP=1h

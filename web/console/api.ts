@@ -43,7 +43,7 @@ export interface Report {
   /** Missing in the reports of older releases. */
   release?: string;
   keys: number;
-  notes: { text: string; urgent: boolean }[];
+  notes: { text: string; urgent: boolean; topic?: string }[];
   transition: { pulls: number; left: number };
   hints: { records: number };
   room?: { state: string; free_bytes: number; total_bytes: number };
@@ -151,6 +151,11 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
 
 export async function getJSON<T>(path: string, signal?: AbortSignal): Promise<T> {
   return (await request(path, { signal })).json();
+}
+
+/** Adds the usual timeout to a signal. */
+export function withTimeout(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
 }
 
 export function isRefusal(error: unknown, code: string): error is Refusal {

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,7 +33,9 @@ func TestTypes(t *testing.T) {
 	must(t, n.Set("tags", all).Add(t.Context(), members...))
 	must(t, n.Map("user", all).Put(t.Context(), "<u>name", []byte("<u>Ada")))
 	must(t, n.Map("user", all).Put(t.Context(), "photo", []byte(strings.Repeat("\xff", 5000))))
-	c.redis("EXPIRE user 3600", ":1")
+	if reply := c.sendRedis(0, "EXPIRE user 3600"); reply != ":1" {
+		t.Fatalf("EXPIRE replies %q", reply)
+	}
 	long := strings.Repeat("k", 1000)
 	c.put(0, long, "v")
 
@@ -85,23 +86,4 @@ func TestLargeValue(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// redis sends a command of Redis to n1, and checks the first word of the answer.
-func (c *cluster) redis(command, want string) {
-	c.t.Helper()
-	conn, err := new(net.Dialer).DialContext(c.t.Context(), "tcp", c.nodes[0].Addr())
-	must(c.t, err)
-	defer func() { must(c.t, conn.Close()) }()
-	words := strings.Fields(command)
-	request := fmt.Sprintf("*%d\r\n", len(words))
-	for _, word := range words {
-		request += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
-	}
-	_, err = conn.Write([]byte(request))
-	must(c.t, err)
-	var got string
-	if _, err := fmt.Fscan(conn, &got); got != want {
-		c.t.Fatalf("%s: the answer is %q, with the error %v", command, got, err)
-	}
 }

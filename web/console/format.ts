@@ -15,6 +15,14 @@ export function size(bytes: number): string {
   return power === 0 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${"KMGTP"[power - 1]}iB`;
 }
 
+/** Returns a share. Only nothing is 0 %, and only the whole is 100 %. */
+export function percent(part: number, whole: number): string {
+  if (part === 0) return "0 %";
+  if (part >= whole) return "100 %";
+  const share = (100 * part) / whole;
+  return share < 0.1 ? "<0.1 %" : `${Math.min(share, 99.9).toFixed(1)} %`;
+}
+
 /** Returns the local time of day. */
 export function clock(date: Date): string {
   return date.toLocaleTimeString("en-GB");
@@ -50,6 +58,11 @@ function hex(character: string): string {
 
 export function fromBase64(text: string): Bytes {
   return Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
+}
+
+/** Returns a name that the API has sent in one of two fields, such as key and key_base64. */
+export function bytesOf(text: string | undefined, base64: string | undefined): Bytes {
+  return base64 ? fromBase64(base64) : encode(text ?? "");
 }
 
 /** Longer values are cut, because a browser needs seconds to lay out megabytes. */

@@ -4,7 +4,7 @@
 import { getJSON, isRefusal, messageOf } from "./api.ts";
 import { maxNameBytes, sweep } from "./collection.ts";
 import { type Name, pathOf } from "./content.ts";
-import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
+import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys } from "./guarded.ts";
 import { databases, type Scope } from "./route.ts";
 
@@ -80,14 +80,14 @@ export class Listing {
     const path = this.scope === "rows" ? pathOf("rows", { key: this.prefix }, query) : keys;
     const page = await getJSON<Page>(path, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
     stop.throwIfAborted();
-    for (const { key = "", key_base64 } of page.keys ?? []) {
-      this.keys.push({ key: key_base64 ? fromBase64(key_base64) : encode(key), database });
+    for (const { key, key_base64 } of page.keys ?? []) {
+      this.keys.push({ key: bytesOf(key, key_base64), database });
     }
-    for (const { name = "", name_base64 } of page.collections ?? []) {
-      this.keys.push({ key: name_base64 ? fromBase64(name_base64) : encode(name), database });
+    for (const { name, name_base64 } of page.collections ?? []) {
+      this.keys.push({ key: bytesOf(name, name_base64), database });
     }
-    for (const { row = "", row_base64 } of page.rows ?? []) {
-      this.keys.push({ key: this.prefix, row: row_base64 ? fromBase64(row_base64) : encode(row), database });
+    for (const { row, row_base64 } of page.rows ?? []) {
+      this.keys.push({ key: this.prefix, row: bytesOf(row, row_base64), database });
     }
     this.cursor = page.cursor ?? "";
     if (!this.cursor) this.left.shift();

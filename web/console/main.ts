@@ -63,6 +63,7 @@ class Console {
     this.latest = { at: new Date(), status, progress };
     showUser();
     this.navigation.open();
+    this.navigation.refresh();
     drawAvailability(status.availability);
     this.drawCluster();
     const seconds = this.history.missingSeconds();

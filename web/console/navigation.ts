@@ -5,6 +5,8 @@ import { type Bytes, encode, nameOf } from "./format.ts";
 import { closeKey, openKey } from "./keyview.ts";
 import { ListView } from "./listview.ts";
 import { addressOf, type Route, routeOf } from "./route.ts";
+import { SizesView } from "./sizesview.ts";
+import { TopView } from "./topview.ts";
 
 /** The most characters of a key in the title of the page. */
 const maxTitleLength = 60;
@@ -14,6 +16,8 @@ export class Navigation {
 
   private readonly box = byId("key", HTMLInputElement);
   private readonly list = new ListView((prefix, scope) => this.go({ view: "list", prefix, scope }));
+  private readonly top = new TopView();
+  private readonly sizes = new SizesView((prefix) => this.go({ view: "top", prefix }));
   private readonly views = byId("views", HTMLElement);
 
   /** onChange is called when another view is shown. */
@@ -37,6 +41,7 @@ export class Navigation {
   /** Names the view in the title of the page; empty for the cluster. */
   get title(): string {
     const { route } = this;
+    if (route.view === "top") return "load and sizes";
     const name = nameOf(keyIn(route));
     const short = name.length > maxTitleLength ? `${name.slice(0, maxTitleLength)}…` : name;
     return route.view === "node" ? `node ${route.id}` : route.view === "list" ? `keys ${short}…` : short;
@@ -45,22 +50,33 @@ export class Navigation {
   /** Shows the view of the address, when the node has accepted the user. */
   open(): void {
     if (!this.views.hidden) return;
-    this.views.hidden = byId("find", HTMLElement).hidden = false;
+    this.setHidden(false);
     history.replaceState("seen", "");
     this.show(false);
   }
 
   /** Hides all views and forgets their keys, because the next user may have other rights. */
   close(): void {
-    this.views.hidden = byId("find", HTMLElement).hidden = true;
+    this.setHidden(true);
     closeKey();
     this.list.reset();
+    this.top.reset();
+    this.sizes.reset();
+  }
+
+  /** Renews the view, if it shows the present load. */
+  refresh(): void {
+    if (this.route.view === "top") void this.top.refresh();
   }
 
   /** Shows a view that the user has asked for. */
   go(route: Route): void {
     if (addressOf(route) !== (location.hash || "#")) history.pushState("seen", "", addressOf(route));
     this.show(true);
+  }
+
+  private setHidden(hidden: boolean): void {
+    for (const id of ["views", "tabs", "find"]) byId(id, HTMLElement).hidden = hidden;
   }
 
   private show(asked: boolean): void {
@@ -74,6 +90,9 @@ export class Navigation {
     else closeKey();
     if (route.view === "list") this.list.show(route.prefix, route.scope, asked);
     else this.list.stop();
+    if (route.view === "top") this.sizes.show(route.prefix, asked);
+    for (const view of ["cluster", "top"]) byId(`tab-${view}`, HTMLElement).ariaCurrent = view === route.view ? "page" : null;
+    this.refresh();
     this.onChange();
   }
 

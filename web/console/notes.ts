@@ -6,6 +6,7 @@ import type { Availability, Overview, Status } from "./api.ts";
 interface Note {
   text: string;
   urgent: boolean;
+  topic?: string | undefined;
   /** The nodes that say so. */
   nodes: string[];
 }
@@ -25,27 +26,43 @@ export function drawAvailability({ summary, available, strict }: Availability): 
 }
 
 export function drawNotes(status: Status, overview: Overview): void {
-  const notes = collect(status, overview).sort((a, b) => Number(b.urgent) - Number(a.urgent));
-  const json = JSON.stringify(notes);
+  const all = collect(status, overview).sort((a, b) => Number(b.urgent) - Number(a.urgent));
+  const json = JSON.stringify(all);
   if (json === drawn) return;
   drawn = json;
+  const refusals = all.filter((note) => note.topic === "redis_refusals");
+  const notes = all.filter((note) => !refusals.includes(note));
+  drawRefusals(refusals);
   const more = notes.splice(Math.max(maxOpenNotes, notes.filter((note) => note.urgent).length));
-  const fine = el("p", { class: "note good" }, "Nothing needs attention.");
+  const fine = !all.some((note) => note.urgent) && el("p", { class: "note good" }, "Nothing needs attention.");
   fill(byId("first-notes", HTMLElement), notes.length > 0 ? notes.map(drawNote) : fine);
   fill(byId("more-notes", HTMLElement), more.map(drawNote));
   fill(byId("more-count", HTMLElement), plural(more.length, "more note"));
   byId("more", HTMLElement).hidden = more.length === 0;
 }
 
+/** Draws the refused commands of Redis as one note that opens. */
+function drawRefusals(notes: Note[]): void {
+  const urgent = notes.some((note) => note.urgent);
+  const box = byId("refusals", HTMLElement);
+  box.hidden = notes.length === 0;
+  box.className = urgent ? "note bad" : "note";
+  const summary = urgent
+    ? "Redis commands were refused, so an application may not work"
+    : "Redis commands were refused in the last day";
+  fill(byId("refusals-summary", HTMLElement), summary);
+  fill(byId("refusals-notes", HTMLElement), notes.map(drawNote));
+}
+
 /** Returns the notes of all nodes, each text once. */
 function collect(status: Status, overview: Overview): Note[] {
   const notes = new Map<string, Note>();
   for (const { id, report, error } of overview.nodes) {
-    for (const { text, urgent } of report?.notes ?? []) {
+    for (const { text, urgent, topic } of report?.notes ?? []) {
       // All nodes know of a refill, each with other figures. Those of the node that is asked match the table.
       if (id !== status.node && status.members.some((member) => text.startsWith(`${member.id} refills `) && member.refill))
         continue;
-      notes.set(text, { text, urgent, nodes: [...(notes.get(text)?.nodes ?? []), id] });
+      notes.set(text, { text, urgent, topic, nodes: [...(notes.get(text)?.nodes ?? []), id] });
     }
     const health = status.members.find((member) => member.id === id)?.status;
     if (error && (health === "alive" || health === "suspected")) {

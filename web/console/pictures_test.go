@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -82,4 +83,34 @@ func load(ctx context.Context, node *dynamo.Node, index int) {
 			_, _ = node.Get(ctx, key)
 		}
 	}
+}
+
+// TestPicturesOfLoad takes the screenshot of the page "Load and sizes", of a cluster with a busy counter and large reports.
+func TestPicturesOfLoad(t *testing.T) {
+	if *pictures == "" {
+		t.Skip("make web-pictures runs it")
+	}
+	p := browser.Open(t, "about:blank", browser.Options{Height: 1700})
+	c := startCluster(t, 3, func(_ int, c *dynamo.Config) {
+		c.StorageEngine = "pebble"
+		c.StoragePath = t.TempDir()
+	})
+	shop := []string{"CLIENT SETNAME shop"}
+	worker := []string{"CLIENT SETNAME worker", "SELECT 1"}
+	for i := range 60 {
+		shop = append(shop, "INCR views:home", "INCR views:home", fmt.Sprintf("SET session:%x %02000d EX 3600", rand.Uint64(), i),
+			fmt.Sprintf("HSET cart/%d item%d %0500d", i%7, i, i))
+		worker = append(worker, fmt.Sprintf("SET lock:job:%d mine EX 600", i%2))
+	}
+	for i := range 5 {
+		c.put(0, fmt.Sprint("report/2026-0", i+1), strings.Repeat("x", 90_000*(i+1)))
+		_, err := c.nodes[0].Collection("inbox/ada").Put(t.Context(), fmt.Sprint(i), make([]byte, 30_000*i), nil, dynamo.WithTimeout(time.Minute))
+		must(t, err)
+	}
+	c.sendRedis(1, shop...)
+	c.sendRedis(2, worker...)
+	p.Navigate(c.url() + "#top")
+	p.WaitText("#keys-by-requests", "views:home")
+	p.WaitText("#prefixes", "report/")
+	p.Screenshot(filepath.Join(*pictures, "console-top.png"))
 }

@@ -10,6 +10,7 @@ export type Route =
   | { view: "node"; id: string }
   | { view: "key"; key: Bytes; row?: Bytes | undefined }
   | { view: "list"; prefix: Bytes; scope: Scope }
+  | { view: "top"; prefix: Bytes }
   | { view: "unknown" };
 
 /** The numbers of the databases of guarded keys. */
@@ -33,6 +34,8 @@ export function addressOf(route: Route): string {
       return `#key=${readable(route.key)}${route.row ? `&row=${readable(route.row)}` : ""}`;
     case "list":
       return `#list=${readable(route.prefix)}${route.scope === "all" ? "" : `&in=${route.scope}`}`;
+    case "top":
+      return route.prefix.length > 0 ? `#top&sizes=${readable(route.prefix)}` : "#top";
     default:
       return "#";
   }
@@ -41,6 +44,8 @@ export function addressOf(route: Route): string {
 /** Returns the route of a fragment, with its "#". */
 export function routeOf(fragment: string): Route {
   if (fragment.length <= 1) return { view: "cluster" };
+  const top = /^#top(?:&sizes=(.*))?$/.exec(fragment);
+  if (top) return { view: "top", prefix: percentDecode(top[1] ?? "") };
   const [, name, value = ""] = /^#(\w+)=(.*)$/.exec(fragment) ?? [];
   if (name === "node" && value) return { view: "node", id: nameOf(percentDecode(value)) };
   const [key, row] = value.split("&row=");
