@@ -44,7 +44,6 @@ type failover struct {
 
 	mu      sync.Mutex // guards the fields below, and keeps announcements in order
 	tracker sentinel.Tracker
-	offered core.RedisOffer   // the latest one that Gossip has got
 	masters []sentinel.Master // of the latest directory that had any
 }
 
@@ -73,8 +72,10 @@ func (f *failover) refresh() *sentinel.Directory {
 		Refuses: f.stopping.Load() || f.lacksCertificate(),
 		Asked:   f.asked.Load(),
 	})
-	if d.Offer != f.offered && s.Sentinel.Gossip != nil {
-		f.offered = d.Offer
+	// An overloaded node can drop an offer, so it is repeated until the node's record has it.
+	self := status.Member(status.Self)
+	isNews := self != nil && self.Redis != d.Offer
+	if isNews && s.Sentinel.Gossip != nil {
 		s.Sentinel.Gossip.OfferRedis(d.Offer)
 	}
 	// Without clients of Sentinel, the events would only surprise applications that subscribe to *.
