@@ -22,6 +22,7 @@ type stagedCluster struct {
 	rules.Pipeline
 	noPeers
 	status atomic.Pointer[core.ClusterStatus]
+	offer  atomic.Pointer[core.RedisOffer]
 	agreed atomic.Uint32
 }
 
@@ -29,7 +30,8 @@ func (c *stagedCluster) Status() core.ClusterStatus { return *c.status.Load() }
 func (c *stagedCluster) Agreed() core.Format        { return core.Format(c.agreed.Load()) }
 func (*stagedCluster) Mono() time.Duration          { return 0 }
 func (*stagedCluster) Process()                     {}
-func (*stagedCluster) OfferRedis(core.RedisOffer)   {}
+
+func (c *stagedCluster) OfferRedis(o core.RedisOffer) { c.offer.Store(&o) }
 
 func (*stagedCluster) Changed() <-chan struct{} {
 	always := make(chan struct{})
@@ -106,6 +108,16 @@ func TestWhenConnectionsAreClosed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEventsAmongOtherChannelsCountAsUseOfSentinel(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+		c.agreed.Store(uint32(core.FormatNewest))
+		connect()("SUBSCRIBE", "news", "+switch-master")
+		if !c.offer.Load().SentinelUsed {
+			t.Error("the node does not know that it must announce switches")
+		}
+	})
 }
 
 func TestLargeMessagesNeedTheirFormat(t *testing.T) {

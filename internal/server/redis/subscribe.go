@@ -67,12 +67,16 @@ func subscribe(kind pubsub.Kind) func(*call, [][]byte) {
 		if !t.subscribed {
 			t.beginSubscriptions()
 		}
-		isForMessages := func(name string) bool { return !t.IsForEvents(kind, name) }
-		if !slices.ContainsFunc(names, isForMessages) {
-			// A node announces switches also while it cannot serve.
+		forMessages := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return t.IsForEvents(kind, name) })
+		switch {
+		case len(forMessages) == 0:
+			// Nothing is checked, because a node announces switches also while it cannot serve.
 			t.noteSentinelClient()
-		} else if !c.mayReceiveMessages(kind, names) {
+		case !c.mayReceiveMessages(kind, forMessages):
 			return
+		case len(forMessages) < len(names):
+			// The client wants events too, but its connection must leave a failed node like any other for data.
+			t.server.failover.noteClient()
 		}
 		if err := t.server.broker.Subscribe(t, kind, names, c.confirm); err != nil {
 			c.unsupported(refusal.Limit, "ERR "+err.Error())
