@@ -305,6 +305,13 @@ func TestTopWithUsers(t *testing.T) {
 	if strings.Contains(seen, "private") || !strings.Contains(seen, `"hidden":true`) || !strings.Contains(seen, `"kind":"collection","key":"cart/1"`) {
 		t.Errorf("bob sees %s", seen)
 	}
+	if !strings.Contains(seen, `"user":"ann"`) {
+		t.Errorf("an admin does not see the other users in %s", seen)
+	}
+	getAs("bob", "/v1/kv/cart/2")
+	if seen := string(getAs("ann", "/v1/top")); strings.Contains(seen, "bob") || !strings.Contains(seen, `"name":"(hidden)"`) {
+		t.Errorf("ann, who is no admin, sees %s", seen)
+	}
 	if strings.Contains(string(getAs("ann", "/metrics")), "private") {
 		t.Error("the metrics have the name of a key")
 	}

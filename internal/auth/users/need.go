@@ -17,6 +17,9 @@ type Need struct {
 // NeedOfOp returns what an operation needs, in any API.
 func NeedOfOp(op core.Op) Need { return Need{Op: op, rights: []core.Right{op.Info().Right}} }
 
+// NeedOfAdmin returns what a client needs to change the cluster, or to see the clients of other users.
+func NeedOfAdmin() Need { return Need{rights: []core.Right{core.RightAdmin}, all: true} }
+
 // needs has what each request needs: those over HTTP by their method and path, and those over gRPC by
 // their path. A path that ends with a slash is the beginning of others. What is missing here is not
 // served to anybody.

@@ -45,6 +45,9 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	session := s.sessionOf(r)
 	report.Hide(func(name string) bool { return session.Check(ctx, users.NeedOfOp(core.OpGet), name) == nil })
+	if session.Check(ctx, users.NeedOfAdmin(), "") != nil {
+		report.HideOtherUsers(session.ClaimedName())
+	}
 	s.writeJSON(w, http.StatusOK, report)
 }
 

@@ -133,12 +133,8 @@ func newNeeds() needs {
 		}
 		return need
 	}
-	admin, _, ok := users.NeedOfHTTP("POST", "/v1/leave")
-	if !ok {
-		panic("redis: nobody may make a node leave")
-	}
 	return needs{
-		admin: admin,
+		admin: users.NeedOfAdmin(),
 		user:  of(dynamov1.KV_Topology_FullMethodName), read: of(dynamov1.KV_Get_FullMethodName),
 		write: of(dynamov1.KV_Put_FullMethodName), list: of(dynamov1.Lists_Keys_FullMethodName),
 	}

@@ -53,9 +53,13 @@ func (c *call) slowEntries(args [][]byte) {
 	if count != -1 {
 		entries = entries[:min(count, len(entries))]
 	}
+	isAdmin := t.allows(t.server.needs.admin, "") == nil
 	size := 0
 	for i := range entries {
 		entries[i].Hide(func(name string) bool { return t.allows(t.server.needs.read, name) == nil })
+		if !isAdmin {
+			entries[i].Client.HideFrom(t.access.ClaimedName())
+		}
 		size += slowEntryBytes + len(entries[i].Name())
 	}
 	c.reserve(core.OpGet, int64(size))

@@ -15,7 +15,7 @@ import (
 
 func TestSlowlog(t *testing.T) {
 	n := startNode(t, func(c *dynamo.Config) { c.Users = usersFile(t) })
-	from := top.NewSender(top.Client{Interface: top.Redis, Address: "10.0.0.7:4711", Name: "worker"})
+	from := top.NewSender(top.Client{Interface: top.Redis, Address: "10.0.0.7:4711", User: "bob", Name: "worker"})
 	for _, key := range []string{"cart/1", "session/1"} {
 		testaccess.Service(n).Parts().Top.KeepIfSlow(&top.Request{
 			Sender: from, Operation: "SET", Target: top.Target{Name: []byte(key)}, Code: core.CodeOK,
@@ -25,7 +25,7 @@ func TestSlowlog(t *testing.T) {
 	c := connect(t, n.Addr())
 	c.play([]step{{"SLOWLOG LEN", "-NOAUTH …"}, {"AUTH ann " + secret, "+OK"}})
 	got := regexp.MustCompile(`:\d{10}`).ReplaceAllString(c.do("SLOWLOG", "GET", "-1"), "TIME")
-	const rest = ` "(waited for the disk of n1)"] "10.0.0.7:4711" "worker"]`
+	const rest = ` "(waited for the disk of n1)"] "" "(hidden)"]`
 	if want := `[[:1 TIME :12345 ["SET" "(hidden)"` + rest + ` [:0 TIME :12345 ["SET" "cart/1"` + rest + `]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -36,6 +36,9 @@ func TestSlowlog(t *testing.T) {
 	})
 	if got := c.do("SLOWLOG", "GET", "1"); !strings.Contains(got, "session/1") || strings.Contains(got, "cart/1") {
 		t.Errorf("the latest entry is %s", got)
+	}
+	if got := c.do("SLOWLOG", "GET", "1"); !strings.Contains(got, `"10.0.0.7:4711" "worker"`) {
+		t.Errorf("an admin does not see the client in %s", got)
 	}
 	c.play([]step{{"SLOWLOG RESET", "+OK"}, {"SLOWLOG GET", "[]"}})
 }

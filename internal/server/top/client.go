@@ -29,6 +29,14 @@ type Client struct {
 	Name      string `json:"name,omitempty"` // from CLIENT SETNAME of Redis, or the first word of the header User-Agent
 }
 
+// HideFrom leaves only the interface of a client that belongs to another user. Servers call it for users without the right admin,
+// who may not see these clients in CLIENT LIST either.
+func (c *Client) HideFrom(user string) {
+	if c.User != "" && c.User != user {
+		*c = Client{Interface: c.Interface, Name: "(hidden)"}
+	}
+}
+
 // Sender is a Client whose name in the tables is prepared. It is immutable.
 type Sender struct {
 	Client

@@ -132,3 +132,16 @@ func (r *Report) Hide(mayRead func(name string) bool) {
 		r.Slow[i].Hide(mayRead)
 	}
 }
+
+// HideOtherUsers calls [Client.HideFrom] for all clients.
+func (r *Report) HideOtherUsers(user string) {
+	for i := range r.ClientsByRequests {
+		r.ClientsByRequests[i].HideFrom(user)
+	}
+	for i := range r.ClientsByBytes {
+		r.ClientsByBytes[i].HideFrom(user)
+	}
+	for i := range r.Slow {
+		r.Slow[i].Client.HideFrom(user)
+	}
+}
