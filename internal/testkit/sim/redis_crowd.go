@@ -72,9 +72,14 @@ func (r *redisRun) checkProgress() {
 	if w.plan.Datacentres != nil {
 		return // their link never heals, as in checkAvailable
 	}
-	// A shard that runs one request at a time cannot read hundreds of keys within the timeout.
-	allowsLarge := w.hasAgreed(core.FormatLines) && w.plan.Calls.MaxRunning == 0
-	c := r.startCrowd(pick(r.rng, 20, 100), allowsLarge && r.rng.IntN(2) == 0)
+	clients := pick(r.rng, 20, 100)
+	large := r.rng.IntN(2) == 0 && w.hasAgreed(core.FormatLines)
+	if w.plan.Calls.MaxRunning != 0 {
+		// A shard that runs one request at a time cannot read hundreds of keys within the timeout.
+		clients = 10
+		large = false
+	}
+	c := r.startCrowd(clients, large)
 	r.awaitCrowd(c)
 	for _, call := range c.calls {
 		if call.outcome != redisReplied && !w.aborted {
