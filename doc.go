@@ -58,6 +58,6 @@
 // [IsRetryable] says whether to retry a call as it is. No call takes longer than its timeout or
 // its context.
 //
-// An acknowledged write is not lost as long as one of the disks that store it survives: the value
-// remains until a write that has seen it replaces it.
+// With three nodes and the default settings, an acknowledged write survives a power failure or the
+// loss of one disk. docs/guarantees.md lists the cases in which a write can be lost.
 package dynamo

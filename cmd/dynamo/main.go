@@ -50,7 +50,9 @@ func newRoot() *cobra.Command {
 		Use:   "dynamo",
 		Short: "A leaderless, always-writable, replicated key-value database",
 		Long: `Dynamo stores each key on several nodes. It accepts writes while enough nodes
-can be reached, and does not lose a write that it has acknowledged.
+can be reached. With three nodes and the default settings, an acknowledged write
+survives a power failure or the loss of one disk; docs/guarantees.md has the
+limits.
 
 Start with a cluster on this machine:
 
