@@ -15,8 +15,6 @@ const (
 	recordOverhead = 70
 	// rowOverhead is what the index takes for a row, beside its name and sort key, which it has twice at most.
 	rowOverhead = 32
-	// rowPut is the CPU time for the put of a row, relative to that of a key. It is the mean of the figures in docs/performance.md.
-	rowPut = 1.4
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
 	// refillRate is the bytes a second with which an empty disk is refilled. It is a fifth below the rate in docs/performance.md.
@@ -64,26 +62,31 @@ func engineCosts() map[string]engine {
 // bench/peers, for three copies, the Go client and 64 callers.
 type cost struct{ get, put float64 }
 
-// pebbleCost returns the cost with pebble, small values and small caches. It grows with the logarithm of the keys
-// on a node, because ever fewer of them are in the caches.
-func pebbleCost(keys float64) cost {
+// pebbleCost returns the cost with pebble and small caches, without the part that depends on the size of the value. It
+// grows with the logarithm of the bytes on a node, because ever fewer of them are in the caches. A put is an overwrite,
+// which costs more than a new key. The last two points are from docs/performance.md, "Data beyond the caches".
+func pebbleCost(dataBytes float64) cost {
 	points := []struct {
-		keys float64
+		dataBytes float64
 		cost
-	}{{1e4, cost{32, 122}}, {1e6, cost{106, 230}}, {measuredKeys, cost{185, 419}}}
-	a, b := points[0], points[1]
-	if keys > b.keys {
-		a, b = b, points[2]
+	}{{2e6, cost{32, 122}}, {1.1e9, cost{133, 391}}, {11e9, cost{403, 1071}}}
+	if dataBytes > points[1].dataBytes {
+		points = points[1:]
 	}
-	share := max(0, math.Log(keys/a.keys)/math.Log(b.keys/a.keys))
+	a := points[0]
+	b := points[1]
+	share := max(0, math.Log(dataBytes/a.dataBytes)/math.Log(b.dataBytes/a.dataBytes))
 	return cost{a.get + share*(b.get-a.get), a.put + share*(b.put-a.put)}
 }
 
-// cost returns the cost with this engine.
-func (e *engine) cost(keys, valueBytes float64) cost {
+// cost returns the cost with this engine, on nodes that each store dataBytes.
+func (e *engine) cost(dataBytes, valueBytes float64) cost {
 	least := cost{32, 67} // with the engine memory and few keys
 	perKiB := cost{7, 39} // from the rates with values of 256 KiB
-	pebble := pebbleCost(keys)
+	var pebble cost
+	if e.dataOnDisk > 0 { // without a disk, no request misses a cache
+		pebble = pebbleCost(dataBytes)
+	}
 	return cost{
 		get: max(least.get, e.get*pebble.get) + perKiB.get*valueBytes/kib,
 		put: max(least.put, e.put*pebble.put) + e.put*perKiB.put*valueBytes/kib,
@@ -126,10 +129,10 @@ func (l load) estimate() *estimate {
 	e := engineCosts()[l.Engine]
 	keys := math.Ceil(float64(l.Keys) * float64(l.Copies) / float64(l.Nodes))
 	data := keys * float64(l.KeyBytes+l.ValueBytes+recordOverhead)
-	c, readers := e.cost(keys, float64(l.ValueBytes)), l.Copies/2+1
 	entries := keys
 	if l.Rows { // each also has an entry for watches
-		data, entries, c.put = data+keys*float64(2*l.KeyBytes+rowOverhead), 2*keys, rowPut*c.put
+		data += keys * float64(2*l.KeyBytes+rowOverhead)
+		entries = 2 * keys
 	}
 
 	memory := e.memory + entries*e.memoryPerKey + data*e.dataInMemory
@@ -142,6 +145,8 @@ func (l load) estimate() *estimate {
 		disk, grownDisk = e.disk+data*e.dataOnDisk, max((grown+hintBytes)/usableShare, grown/(usableShare-1.0/settings.HintShare))
 	}
 
+	c := e.cost(data, float64(l.ValueBytes))
+	readers := l.Copies/2 + 1
 	// The measured get asked two owners, and the put three.
 	micros := float64(l.Gets)*c.get*float64(readers)/2 + float64(l.Puts)*c.put*float64(l.Copies)/3
 	cores := micros / 1e6 / float64(l.Nodes)

@@ -99,10 +99,38 @@ func TestMeasurements(t *testing.T) {
 	}
 }
 
+// TestMeasuredCPU checks that the model is within a third of the CPU times in docs/performance.md and docs/size.md.
+// The puts are overwrites. The model is fitted only to the first four figures.
+func TestMeasuredCPU(t *testing.T) {
+	// With this rate on three nodes, the cores of a node equal the microseconds of a request.
+	const gets, puts = " --gets 3M --puts 0", " --gets 0 --puts 3M"
+	for line, micros := range map[string]float64{
+		"--keys 1M --value 1KiB" + gets:        140,
+		"--keys 1M --value 1KiB" + puts:        430,
+		"--keys 10M --value 1KiB" + gets:       410,
+		"--keys 10M --value 1KiB" + puts:       1110,
+		"--keys 400k --value 1KiB" + puts:      310,
+		"--keys 1M --value 200 --rows" + puts:  280,
+		"--keys 10M --value 200 --rows" + puts: 850,
+	} {
+		if got := estimateOf(t, line).Uses.Cores; math.Abs(got/micros-1) > 1.0/3 {
+			t.Errorf("%s: the estimate is %.0f µs, and the measurement %.0f", line, got, micros)
+		}
+	}
+}
+
+func TestEngineMemoryMissesNoCache(t *testing.T) {
+	few := estimateOf(t, "--engine memory --keys 10k --value 1KiB").Uses.Cores
+	many := estimateOf(t, "--engine memory --keys 10M --value 1KiB").Uses.Cores
+	if few != many {
+		t.Errorf("few keys use %v cores, and many keys %v", few, many)
+	}
+}
+
 // TestShares checks how keys and requests are divided among nodes.
 func TestShares(t *testing.T) {
 	three := estimateOf(t, "--keys 1M --value 0 --gets 30k --puts 0")
-	if three.NodeKeys != 1e6 || three.Uses.Cores != 1.06 || three.Provide.Cores != 3 { // a get costs 106 µs
+	if three.NodeKeys != 1e6 || three.Uses.Cores != 0.95 || three.Provide.Cores != 2 { // a get costs 95 µs
 		t.Errorf("three nodes: %+v", three)
 	}
 	if six := estimateOf(t, "--keys 2M --value 0 --gets 60k --puts 0 --nodes 6"); six.Uses != three.Uses {
