@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,18 +22,18 @@ import (
 // TestManualCommands checks that the program has the commands, arguments and flags that the manual
 // uses: in its examples, and where it names a command or a flag in a sentence.
 func TestManualCommands(t *testing.T) {
-	paths, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	more, err := filepath.Glob("../../contributing/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var paths []string
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/guide/*.md", "contributing/*.md"} {
+		found, err := filepath.Glob("../../" + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, found...)
 	}
 	known := flagsOf(newRoot())
 	inline := regexp.MustCompile("`(dynamo [a-z][^`]*|--[a-z][^`]*)`")
 	examples := 0
-	for _, path := range slices.Concat(paths, more, []string{"../../README.md"}) {
+	for _, path := range paths {
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -128,7 +127,7 @@ context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
 	here := strings.NewReplacer(`\|`, "|", "127.0.0.1:7173", addr, "CONTEXT", `"$(context)"`, "2030", strconv.Itoa(time.Now().Year()+1))
 	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| )?dynamo (?:put|get|delete|keys|counter|set|map|ttl)\\b[^`\n]*)")
 	for _, part := range []struct{ page, from, to string }{
-		{"start.md", "In another terminal", "```\n\n"},
+		{"guide/start.md", "In another terminal", "```\n\n"},
 		{"cli.md", "| store a value", "\n\n"},
 	} {
 		page, err := os.ReadFile("../../docs/" + part.page)

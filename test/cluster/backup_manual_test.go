@@ -53,12 +53,16 @@ func (p *process) try(dir, command string) (string, error) {
 	return stdout.String(), nil
 }
 
-// backupCommands returns the commands of docs/backup.md before, in and after the steps for deleted keys.
+// backupCommands returns the commands of the guide and of docs/backup.md before, in and after the steps for deleted keys.
 func backupCommands(t *testing.T) (before, steps, after []string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "backup.md"))
-	if err != nil {
-		t.Fatal(err)
+	var pages []byte
+	for _, name := range []string{"guide/backups.md", "backup.md"} {
+		page, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, page...)
 	}
 	commands := func(text string) (out []string) {
 		for _, m := range regexp.MustCompile("(?m)(?:`|^ *\\$ )(dynamo (?:backup|restore) [^`\n]+)").FindAllStringSubmatch(text, -1) {
@@ -66,10 +70,10 @@ func backupCommands(t *testing.T) (before, steps, after []string) {
 		}
 		return out
 	}
-	first, rest, _ := strings.Cut(string(page), "\n## Bring back deleted keys\n")
+	first, rest, _ := strings.Cut(string(pages), "\n## Bring back deleted keys\n")
 	section, last, _ := strings.Cut(rest, "\n## ")
 	before, steps, after = commands(first), commands(section), commands(last)
-	if len(before) < 5 || len(steps) != 2 || len(after) == 0 {
+	if len(before) < 2 || len(steps) != 2 || len(after) < 5 {
 		t.Fatalf("%q, %q and %q are found", before, steps, after)
 	}
 	return before, steps, after
@@ -85,7 +89,7 @@ func runNightly(t *testing.T, at *process) {
 			t.Fatal(err)
 		}
 	}
-	script := codeIn(t, manualSections(t, "backup.md")["Back up each night"], 2)[0]
+	script := codeIn(t, manualSections(t, "guide/backups.md")["Back up each night"], 2)[0]
 	at.run(dir, strings.Replace(script, "/var/backups/dynamo", ".", 1))
 	if left := at.run(dir, "ls"); !regexp.MustCompile(`^\d{4}-\d\d-\d\d\.bak\nrecent\.bak\n$`).MatchString(left) {
 		t.Errorf("after the nightly backup, the folder has %q", left)
@@ -104,7 +108,7 @@ func deleteAll(t *testing.T, nodes []*process, n int, key func(i int) string) {
 	})
 }
 
-// TestBackupManual runs each command of docs/backup.md while clients read and write. A thousand keys are
+// TestBackupManual runs each command for backups while clients read and write. A thousand keys are
 // deleted by mistake, and the steps of the manual bring them back.
 func TestBackupManual(t *testing.T) {
 	t.Parallel()

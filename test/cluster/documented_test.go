@@ -49,7 +49,7 @@ func TestDocumentedHTTP(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := embedded(t, 3, func(cfg *dynamo.Config) { cfg.Partitions = dynamo.DefaultConfig().Partitions })
-			for _, doc := range []string{"README.md", "docs/http-api.md", "docs/types.md", "docs/modelling.md"} {
+			for _, doc := range []string{"README.md", "docs/http-api.md", "docs/types.md", "docs/guide/keys.md"} {
 				testDocumentedHTTP(t, doc, first, nodes)
 			}
 		})

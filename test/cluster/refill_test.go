@@ -61,13 +61,7 @@ func (c *refilled) check() {
 	c.t.Helper()
 	c.load.end()
 	for _, p := range c.nodes {
-		each(c.t, refillKeys, func(i int) error {
-			a, err := p.do(http.MethodGet, "/v1/explain/"+refillKey(i)+"?own=true", nil)
-			if err != nil {
-				return err
-			}
-			return unless(strings.Contains(string(a.Body), `"digest"`), "%s has %s", p.ID, a.Body)
-		})
+		c.checkKeysOn(p)
 		if out := p.run("", "dynamo status --check"); strings.Contains(out, "data may be lost") {
 			c.t.Errorf("the status of %s is\n%s", p.ID, out)
 		}
@@ -76,6 +70,18 @@ func (c *refilled) check() {
 		})
 	}
 	each(c.t, refillKeys, func(i int) error { return c.through.want(refillKey(i), fmt.Sprint("value ", i)) })
+}
+
+// checkKeysOn checks that a node has all keys on its own disk.
+func (c *refilled) checkKeysOn(p *process) {
+	c.t.Helper()
+	each(c.t, refillKeys, func(i int) error {
+		a, err := p.do(http.MethodGet, "/v1/explain/"+refillKey(i)+"?own=true", nil)
+		if err != nil {
+			return err
+		}
+		return unless(strings.Contains(string(a.Body), `"digest"`), "%s has %s", p.ID, a.Body)
+	})
 }
 
 // TestDisksReplacedInTurn replaces all three disks, each as soon as its node may stop. No request fails, and no key is lost.
@@ -90,13 +96,30 @@ func TestDisksReplacedInTurn(t *testing.T) {
 	c.check()
 }
 
-// TestRollingRestartInMemory restarts nodes with the engine memory by the script of the runbook. No request fails, and no key
+// TestGuideReplacesDisk replaces a working disk with the commands of the guide. No request fails, and no key is lost.
+func TestGuideReplacesDisk(t *testing.T) {
+	t.Parallel()
+	c := startRefilled(t)
+	script := codeIn(t, manualSections(t, "guide/cluster.md")["Replace a disk"], 2)[0]
+	before, rest, _ := strings.Cut(script, "\n# Stop n3")
+	_, after, found := strings.Cut(rest, "\n")
+	if !found {
+		t.Fatalf("the guide does not stop n3: %s", script)
+	}
+	c.nodes[0].run("", before)
+	c.restartEmpty(2)
+	c.nodes[0].awaitMembers(len(c.nodes))
+	c.nodes[0].run("", after)
+	c.load.end()
+	c.checkKeysOn(c.nodes[2])
+}
+
+// TestRollingRestartInMemory restarts nodes with the engine memory by the script of the guide. No request fails, and no key
 // is lost.
 func TestRollingRestartInMemory(t *testing.T) {
 	t.Parallel()
 	c := startRefilled(t, "--engine", "memory")
-	_, section, _ := strings.Cut(manualSections(t, "runbook.md")["Procedures"], "\n### Restarts and upgrades\n")
-	section, _, _ = strings.Cut(section, "\n### ")
+	section := manualSections(t, "guide/cluster.md")["Restart the nodes"]
 	// In place of ssh, the script prints a line and waits for the test.
 	script := fmt.Sprintf("a1=%s a2=%s a3=%s\nssh() { echo restart; read done; }\n", c.nodes[0].Addr, c.nodes[1].Addr, c.nodes[2].Addr) +
 		strings.NewReplacer("10.0.0.$i:7171", `$(eval echo \$a$i)`, "10.0.0.3:7171", "$a3").Replace(codeIn(t, section, 1)[0])

@@ -98,7 +98,7 @@ func TestMoveToNodeCertificates(t *testing.T) {
 	load := startSteady(t, *changeRate, c.to)
 	_, manual, _ := strings.Cut(manualSections(t, "runbook.md")["Procedures"], "\n### Move to TLS\n")
 	manual, _, _ = strings.Cut(manual, "\n### ")
-	settings := codeIn(t, manualSections(t, "start.md")["Turn on TLS"], 3)[1] + codeIn(t, manual, 1)[0]
+	settings := codeIn(t, manualSections(t, "guide/start.md")["Turn on TLS"], 3)[1] + codeIn(t, manual, 1)[0]
 	c.restartAll(func(name string) (more []string) {
 		a.Node(name)
 		for line := range strings.Lines(strings.NewReplacer("/etc/dynamo", a.Folder, "n1", name).Replace(settings)) {

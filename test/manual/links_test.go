@@ -58,6 +58,27 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// TestPrintedLinks checks the links that released programs, alerts and deployment files print. Users keep these files
+// after an upgrade, so never remove a line from the list. If a subject moves, leave its anchor with a link to the new place.
+func TestPrintedLinks(t *testing.T) {
+	list, err := os.ReadFile("testdata/printed-links.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	exists := map[string]bool{}
+	for _, p := range pages(t) {
+		exists[p.path] = true
+		for name := range p.anchors() {
+			exists[p.path+"#"+name] = true
+		}
+	}
+	for link := range strings.FieldsSeq(string(list)) {
+		if !exists[link] {
+			t.Errorf("a release prints the link %s, which leads nowhere", link)
+		}
+	}
+}
+
 // anchors returns the names that GitHub gives the headings of the page, and those of its HTML
 // anchors.
 func (p page) anchors() map[string]bool {

@@ -20,7 +20,8 @@ func pages(t *testing.T) []page {
 	t.Helper()
 	var out []page
 	for _, pattern := range []string{
-		"*.md", "docs/*.md", "contributing/*.md", "bench/*/*.md", "test/*/README.md", "internal/*/*/README.md", "internal/server/redis/*/README.md",
+		"*.md", "docs/*.md", "docs/guide/*.md", "contributing/*.md",
+		"bench/*/*.md", "test/*/README.md", "internal/*/*/README.md", "internal/server/redis/*/README.md",
 	} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil {

@@ -48,7 +48,7 @@ func scripts() map[string]script {
 			want: "sold sold out 0",
 		},
 		"erase a user": {
-			page: "modelling.md", heading: "## Erase a user", needs: []string{"jq"},
+			page: "cli.md", heading: "## Erase a user", needs: []string{"jq"},
 			run: `for user in user/7 user/70; do
 					dynamo map put $user/profile name Ada
 					dynamo put $user/credit 5 --guarded

@@ -181,7 +181,8 @@ func TestSentinelManual(t *testing.T) {
 		return strings.Join(strings.Fields(string(text)), " ")
 	}
 	programs := map[string]string{"python": "clients/failover.py", "js": "clients/failover.js", "java": "clients/Failover.java", "go": "sentinel_clients_test.go"}
-	blocks := regexp.MustCompile("```(python|js|java|go) (.*?) ```").FindAllStringSubmatch(read("../../docs/sentinel.md"), -1)
+	manual := read("../../docs/guide/redis.md") + " " + read("../../docs/sentinel.md")
+	blocks := regexp.MustCompile("```(python|js|java|go) (.*?) ```").FindAllStringSubmatch(manual, -1)
 	if len(blocks) != 7 {
 		t.Errorf("the manual has lines for %d clients; want 7", len(blocks))
 	}

@@ -25,7 +25,7 @@ func TestManualTellsOfEachExcuse(t *testing.T) {
 
 // TestModelQuotesTheManual fails if a rule of package usermodel quotes a sentence that the manual does not have.
 func TestModelQuotesTheManual(t *testing.T) {
-	manual := plainText(t, "../../../docs/guarantees.md") + plainText(t, "../../../docs/types.md") + plainText(t, "../../../docs/design.md")
+	manual := plainText(t, "../../../docs/guarantees.md") + plainText(t, "../../../docs/types.md") + plainText(t, "../../../contributing/design.md")
 	for _, file := range []string{"gone.go", "there.go"} {
 		for i, quote := range strings.Split(plainText(t, "../usermodel/"+file), `"`) {
 			if i%2 == 1 && strings.Contains(quote, " ") && !strings.Contains(manual, strings.TrimSuffix(quote, ".")) {

@@ -146,7 +146,7 @@ func (w *workload) answerSlice(p *process, slice []*attempt, result core.Result)
 }
 
 // hasUnfinishedRestore reports whether a key has a version from a slice that no acknowledged write has completed. Only
-// anti-entropy gives it to the other owners (docs/backup.md, "Restore").
+// anti-entropy gives it to the other owners (docs/guide/backups.md, "Restore").
 func (k *keyHistory) hasUnfinishedRestore() bool {
 	return slices.ContainsFunc(k.mints, func(m mint) bool {
 		return m.write.restores && (m.write.outcome != audit.Done || len(m.write.mints) > 1)
