@@ -34,6 +34,9 @@ func TestGoExamples(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, p := range pages(t) {
+		if p.path == "docs/sentinel.md" { // its example needs go-redis, so the module test/redis runs it
+			continue
+		}
 		blocks, _ := p.split()
 		for _, b := range blocks {
 			if b.language != "go" {
