@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // sentinelClients are the names under which the clients report their successes. Each tries ten times a second.
@@ -48,7 +46,7 @@ func (p *progress) awaitAll(t *testing.T) {
 	p.mu.Lock()
 	before := maps.Clone(p.successes)
 	p.mu.Unlock()
-	eventually.SucceedsWithin(t, time.Minute, 100*time.Millisecond, "all clients work", func() error {
+	await(t, "all clients work", func() error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		works := func(client string) bool { return len(p.successes[client]) >= len(before[client])+20 }
