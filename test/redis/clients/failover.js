@@ -2,7 +2,7 @@
 const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const Redis = require("ioredis");
-const { createSentinel } = require("redis");
+const { createClient, createSentinel } = require("redis");
 
 const [name, ...addrs] = process.argv.slice(2);
 const nodes = addrs.map((addr) => addr.split(":")).map(([host, port]) => ({ host, port: Number(port) }));
@@ -42,11 +42,26 @@ async function withNodeRedis() {
   const options = { socket, pingInterval: 1000, username, password };
   const db = createSentinel({ name, sentinelRootNodes: nodes, nodeClientOptions: options, sentinelClientOptions: options });
   await db.on("error", console.error).connect();
-  const listener = () => console.log("ok node-redis subscriber");
-  const subscribe = () => db.subscribe("app/node-redis", listener).catch(console.error);
-  db.on("topology-change", (event) => event.type === "MASTER_CHANGE" && subscribe());
-  await subscribe();
-  await work("node-redis", db);
+  await Promise.all([work("node-redis", db), receiveWithNodeRedis(db, options)]);
+}
+
+// A subscription of db itself can end for good during a switch, so the subscriber has a client of its own.
+async function receiveWithNodeRedis(db, options) {
+  for (;;) {
+    await sleep(100);
+    const master = db.getMasterNode();
+    if (!master) continue;
+    const subscriber = createClient({ ...options, socket: { ...options.socket, ...master, reconnectStrategy: false } });
+    const failed = new Promise((resolve) => subscriber.on("error", resolve));
+    try {
+      await subscriber.connect();
+      await subscriber.subscribe("app/node-redis", () => console.log("ok node-redis subscriber"));
+      await failed;
+    } catch (error) {
+      console.log(`node-redis subscriber: ${error}`);
+    }
+    if (subscriber.isOpen) subscriber.destroy();
+  }
 }
 
 withIoredis();
