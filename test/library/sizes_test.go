@@ -26,17 +26,17 @@ func TestPrefixThatFillsTheDiskStandsFirst(t *testing.T) {
 	cfg := memoryConfig(3)
 	cfg.StorageEngine = "memory" // its space can be limited
 	cfg.MaxMemoryBytes = 64 << 20
-	cfg.Partitions = 256
+	cfg.Partitions = 1024
 	nodes := startCluster(t, 3, cfg)
 	ctx := t.Context()
-	for i := range 1500 {
+	for i := range 5000 {
 		must(nodes[0].Put(ctx, fmt.Sprint("session:", i), []byte("v"), nil, dynamo.WithTTL(time.Hour)))(t)
 	}
-	for i := range 30 {
+	for i := range 50 {
 		must(nodes[0].Guarded(fmt.Sprint("lock:", i)).Put(ctx, []byte("v")))(t)
 		must(nodes[0].Collection(fmt.Sprint("inbox/", i)).Put(ctx, "first", []byte("v"), nil))(t)
 	}
-	photo := make([]byte, 64<<10)
+	photo := make([]byte, 16<<10)
 	photos := uint64(0)
 	for ; ; photos++ {
 		_, err := nodes[0].Put(ctx, fmt.Sprint("photo/", photos), photo, nil)
