@@ -21,8 +21,9 @@ const (
 	// pastPeriods is the number of intervals that a report has beside the present one.
 	pastPeriods = int(Window/interval) - 1
 
-	// MaxRows limits the rows of each table in a report. DefaultRows is their number unless the client chooses one.
-	MaxRows     = 100
+	// MaxRows limits the rows of each table in a report.
+	MaxRows = 100
+	// DefaultRows is their number unless the client chooses one.
 	DefaultRows = 10
 )
 

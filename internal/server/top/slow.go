@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// SlowTime is the duration from which a request is slow, and MaxSlow limits the slow requests that a node keeps. Both are
-	// the defaults of Redis.
+	// SlowTime is the duration from which a request is slow. It is the default of Redis.
 	SlowTime = 10 * time.Millisecond
-	MaxSlow  = 128
+	// MaxSlow limits the slow requests that a node keeps, also as in Redis.
+	MaxSlow = 128
 )
 
 // slowLog has the slow requests of a node.
