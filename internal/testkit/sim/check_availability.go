@@ -196,6 +196,10 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		return c.excusedIf(anyFailed || anyNode(lacksVoters), sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
 	case core.CodeUnsupported:
 		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
+	case core.CodeOverloaded:
+		if c.excusedIf(c.hasLongQueue(at.coordinator, at.partition), longQueue) {
+			return true
+		}
 	default:
 	}
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // queues is what is known about requests that wait for the limiters of their shards. It stays empty unless the plan makes them wait.
@@ -51,4 +53,10 @@ func (w *facts) timeAfterWait(p *process, began, timeout time.Duration) time.Dur
 		return 0
 	}
 	return timeout - waited
+}
+
+// hasLongQueue reports whether the plan has made so many requests wait in a shard that it may refuse a new one at once.
+func (w *facts) hasLongQueue(p *process, partition ring.Partition) bool {
+	shard := p.shards[int(partition)%len(p.shards)].shard
+	return w.plan.Calls.MaxRunning != 0 && shard.Waiting() >= admission.MinRunning
 }

@@ -37,6 +37,7 @@ const (
 	clockUncompared
 	olderMember
 	formatVote
+	longQueue
 	excuseCount
 )
 
@@ -153,6 +154,10 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		formatVote: {
 			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
 			"Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new format of messages after an upgrade.",
+		},
+		longQueue: {
+			"long-queue", "a request that is refused as overloaded", "while its shard runs one request at a time, and has a long queue",
+			"Nodes that are overloaded or have full disks refuse writes.",
 		},
 	}
 }

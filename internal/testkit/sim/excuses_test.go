@@ -119,3 +119,27 @@ func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
 		t.Errorf("a later get ends with %v, and the violations are %v", got.Code, s.Violations())
 	}
 }
+
+// A shard refuses a request without letting it wait, if its queue would take longer than the timeout.
+func TestLongQueueIsExcused(t *testing.T) {
+	plan := manualPlan(1, 3)
+	plan.Calls.MaxRunning = 1
+	c := formCluster(plan, nil)
+	c.RunUntil(c.Now() + time.Minute)
+	c.w.manual = false // so that availability is judged
+	submit := func(r Request) {
+		t.Helper()
+		if err := c.Submit(r, func(*core.Result) {}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 500 {
+		submit(Request{Op: core.OpGet, Key: "k"})
+	}
+	c.RunUntil(c.Now() + plan.RequestTimeout/3)
+	submit(Request{Op: core.OpPut, Key: "k", Value: "x"})
+	c.RunUntil(c.Now() + plan.RequestTimeout/10)
+	if n := c.w.report.Stats.Excuses[longQueue]; n == 0 || len(c.Violations()) > 0 {
+		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())
+	}
+}
