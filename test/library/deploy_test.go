@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	dto "github.com/prometheus/client_model/go"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // shownMetrics has the metrics of a node by name.
@@ -32,6 +34,9 @@ func shownBy(families []*dto.MetricFamily) shownMetrics {
 			for _, l := range m.GetLabel() {
 				one.labels[l.GetName()] = append(one.labels[l.GetName()], l.GetValue())
 			}
+		}
+		if f.GetName() == "dynamo_redis_refused_total" { // each series begins with its first refusal
+			one.labels["reason"] = append(one.labels["reason"], refusal.Inspection.Info().Name)
 		}
 		shown[f.GetName()] = one
 	}
