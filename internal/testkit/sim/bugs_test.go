@@ -240,7 +240,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedListUndecided, 40, linearizable, []uint64{9}},
+		{bug.GuardedListUndecided, 40, linearizable, []uint64{25}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}
