@@ -68,6 +68,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 		})
 		t.Cleanup(b.server.broker.Close)
 		go b.server.serve(there, func() {})
+		synctest.Wait() // until the session waits for a command, so that a test may change the server
 		test(b)
 		b.wantWaiting(0)
 		if held := b.server.memory.Held(); held != 0 {
