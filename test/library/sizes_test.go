@@ -17,11 +17,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/server/sizes"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // One prefix is written until the nodes are full. It stands first, although another one has more keys, and also without one node.
 func TestPrefixThatFillsTheDiskStandsFirst(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	cfg := memoryConfig(3)
 	cfg.StorageEngine = "memory" // its space can be limited

@@ -33,6 +33,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // These tests give whole nodes a reason to be slow, beside the usual clients. The true cause must stand first in its table. Most
@@ -79,6 +80,7 @@ func besideClients(t *testing.T, engine string, test func(t *testing.T, l *lab))
 }
 
 func TestTopFindsLargeMap(t *testing.T) {
+	long.Only(t)
 	besideClients(t, "memory", func(t *testing.T, l *lab) {
 		shop := l.redisAt("shop", 1)
 		for i := range 6 {
@@ -108,6 +110,7 @@ func TestTopFindsLargeMap(t *testing.T) {
 }
 
 func TestTopFindsBusyKeyAndClient(t *testing.T) {
+	long.Only(t)
 	besideClients(t, "pebble", func(t *testing.T, l *lab) {
 		// The increments of many clients share few writes, and each of them counts.
 		var visitors sync.WaitGroup
@@ -165,6 +168,7 @@ func TestTopFindsTwoSlowDisks(t *testing.T) {
 }
 
 func TestTopFindsBackup(t *testing.T) {
+	long.Only(t)
 	besideClients(t, "memory", func(t *testing.T, l *lab) {
 		for i := range 200 {
 			must(l.hosts[0].node.Put(t.Context(), fmt.Sprint("stored/", i), make([]byte, 10_000), nil))(t)
