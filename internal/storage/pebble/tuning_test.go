@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -33,13 +34,15 @@ func stallsWhile(t *testing.T, held func(op faultfs.Op) bool) (during, after sto
 	t.Helper()
 	hold := make(chan struct{})
 	release := sync.OnceFunc(func() { close(hold) })
+	var opened atomic.Bool
 	disk := faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
-		if held(op) {
+		if opened.Load() && held(op) {
 			<-hold
 		}
 		return nil
 	})
 	e := mustOpen(t, options(disk, true))
+	opened.Store(true)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	t.Cleanup(func() {
 		release()
@@ -73,7 +76,9 @@ func stallsWhile(t *testing.T, held func(op faultfs.Op) bool) (during, after sto
 // write tables, and that its duration is counted.
 func TestStallForMemory(t *testing.T) {
 	during, after := stallsWhile(t, func(op faultfs.Op) bool {
-		return op.Kind == errorfs.OpCreate && filepath.Ext(op.Path) == ".sst"
+		// A write-back creates its tables under temporary names. If it could end, so could the stall, before the test has seen it.
+		kind := filepath.Ext(op.Path)
+		return op.Kind == errorfs.OpCreate && (kind == ".sst" || kind == ".dbtmp")
 	})
 	if by := during.StallsBy[storage.StallMemory]; by.Count == 0 || during.Stalls != by.Count {
 		t.Errorf("while no table can be written there are %d stalls, %d of them for memory", during.Stalls, by.Count)
