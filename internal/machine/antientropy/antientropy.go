@@ -167,7 +167,7 @@ func (a *AntiEntropy) compareAfterLoss() {
 		return
 	}
 	for p := a.config.Shard; p < l.Partitions(); p += a.config.Shards {
-		a.MarkDirty(ring.Partition(p))
+		a.addDirty(ring.Partition(p)) // SetView schedules once; doing so for each partition would block the shard for tens of ms
 	}
 	for _, d := range a.dirty {
 		d.afterLoss = true
@@ -188,6 +188,12 @@ func (a *AntiEntropy) Compared() uint64 {
 // MarkDirty notes that the replicas of a partition may differ, so that it is compared before
 // others, with all of its owners.
 func (a *AntiEntropy) MarkDirty(p ring.Partition) {
+	a.addDirty(p)
+	a.schedule()
+}
+
+// addDirty is MarkDirty for a caller that calls schedule later.
+func (a *AntiEntropy) addDirty(p ring.Partition) {
 	l := a.view.ReadLayout()
 	if l == nil || int(p)%a.config.Shards != a.config.Shard || !l.Owns(a.config.Self, p) {
 		return
@@ -198,12 +204,10 @@ func (a *AntiEntropy) MarkDirty(p ring.Partition) {
 			if a.exchange != nil && !slices.Contains(a.exchange.dirtyAgain, p) {
 				a.exchange.dirtyAgain = append(a.exchange.dirtyAgain, p)
 			}
-			a.schedule()
 			return
 		}
 	}
 	a.dirty = append(a.dirty, &dirty{partition: p, owners: a.otherOwners(p)})
-	a.schedule()
 }
 
 // Tick does the work that is due, with at most one step of building trees.
