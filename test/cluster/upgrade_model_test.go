@@ -79,7 +79,7 @@ type event struct {
 
 // changePause is the time between two changes of an item. A node may execute a write up to 10 s after
 // it was first forwarded, also if another node has already answered for it. It would undo a change that
-// was made meanwhile (docs/design.md, "Late and repeated writes").
+// was made meanwhile (contributing/design.md, "Late and repeated writes").
 const changePause = 11 * time.Second
 
 // clockError allows for the difference between the clocks of the nodes, which expire values, and the one

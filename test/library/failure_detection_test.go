@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// longestUnnoticed is much longer than a small cluster needs to detect a failure (docs/design.md,
+// longestUnnoticed is much longer than a small cluster needs to detect a failure (contributing/design.md,
 // "Failure detection").
 const longestUnnoticed = 15 * time.Second
 

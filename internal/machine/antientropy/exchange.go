@@ -124,7 +124,7 @@ func (a *AntiEntropy) mayContinue(now core.Now) bool {
 
 // expireRequests retries the requests that are due. The exchange ends if the peer does not answer
 // any retry. A set is not sent again when it is older than a message may be, because its tombstones
-// may have been removed since (docs/design.md, "Message age").
+// may have been removed since (contributing/design.md, "Message age").
 func (a *AntiEntropy) expireRequests(now core.Now, out *core.Out) {
 	for r, t := range a.requests.DueBy(now.Mono) {
 		if r.retrying {

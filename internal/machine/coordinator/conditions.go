@@ -8,7 +8,7 @@ import (
 )
 
 // A node tests the conditions of a transaction and writes it in one step. So a condition has one winner if all writes of the
-// key meet at one node, which Options.FirstOwner asks for (docs/design.md, "Transactions").
+// key meet at one node, which Options.FirstOwner asks for (contributing/design.md, "Transactions").
 
 // earlierOwners returns the live owners that come before this one, if the write must go to the first of them. It returns none
 // once they have been asked.

@@ -1,5 +1,5 @@
 // Package coordinator is the machine of requests: the gets, puts, deletes and lists of a shard's clients,
-// and writes that other nodes forward. It has no goroutine, lock, clock or IO. docs/design.md has the
+// and writes that other nodes forward. It has no goroutine, lock, clock or IO. contributing/design.md has the
 // protocols and the terms, and README.md the safety rules.
 //
 // # A request is a state machine

@@ -11,7 +11,7 @@ import (
 
 // An overwrite must replace all that was acknowledged, also what its coordinator has missed. Nearly always it has
 // missed nothing, so a put does not read first. It mints its version at once, and the other owners answer with what they
-// had beside it. Only if they had anything, a second version replaces that and the first one (docs/design.md,
+// had beside it. Only if they had anything, a second version replaces that and the first one (contributing/design.md,
 // "Overwrites").
 
 // comparison is what an overwrite has learnt from the other owners.

@@ -16,7 +16,7 @@ type slice struct {
 	bytes   int         // of memory
 	through core.Key    // the slice has all that this node lacked of the source up to this key
 	done    bool        // the source has no keys after that one
-	// expires is the earliest deadline of its chunks. Later their tombstones may be gone (docs/design.md, "Message age").
+	// expires is the earliest deadline of its chunks. Later their tombstones may be gone (contributing/design.md, "Message age").
 	expires time.Duration
 }
 

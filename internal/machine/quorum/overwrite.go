@@ -6,7 +6,7 @@ import (
 )
 
 // The votes on an overwrite are also a read: each owner answers with what it had before, and the coordinator compares
-// that with its version (docs/design.md, "Overwrites").
+// that with its version (contributing/design.md, "Overwrites").
 
 // DecideOverwrite is Decide for an overwrite that still compares. A strict one may be complete with W answers, and as many
 // of these must be from filled owners as in a read.

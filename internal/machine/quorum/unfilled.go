@@ -6,7 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// An owner that is not filled may lack writes that its earlier disk has acknowledged (docs/design.md, "New disks"). Its
+// An owner that is not filled may lack writes that its earlier disk has acknowledged (contributing/design.md, "New disks"). Its
 // vote on a write counts, and its answer to a read is merged. But only N−W+1 filled owners are certain to have each
 // acknowledged write.
 

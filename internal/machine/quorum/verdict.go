@@ -33,7 +33,7 @@ func (q *Quorum) Decide(layouts []*ring.Layout) (all Verdict, worst Tally) {
 }
 
 // reduce returns the verdict in l. A quorum with a least size is met with that many votes when nobody else may vote
-// (docs/design.md, "Reduced quorums").
+// (contributing/design.md, "Reduced quorums").
 func (q *Quorum) reduce(l *ring.Layout, t Tally) Verdict {
 	whole := t.Verdict()
 	switch {

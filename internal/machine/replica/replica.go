@@ -218,7 +218,7 @@ func (r *Replica) pendingBatch() uint64 {
 }
 
 // Write mints a version. In one step it removes the siblings that the context covers,
-// adds the context to the clock, and adds the new version (docs/design.md, "Writes").
+// adds the context to the clock, and adds the new version (contributing/design.md, "Writes").
 // If the write was executed before, nothing is minted.
 func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if len(w.For) > 0 {
@@ -298,7 +298,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 
 // RemoveClockEntries removes the clock entries of actors that have no version in the set. It does so
 // only if the key's set is durable and equal to the given one. It returns the number of
-// removed actors. The caller must know from a round of docs/design.md,
+// removed actors. The caller must know from a round of contributing/design.md,
 // "Removing tombstones", that no node has a version that these entries cover. If the node's own
 // entry is removed, the record loses its actor too (scenario removed-own-entry).
 func (r *Replica) RemoveClockEntries(key core.Key, set version.Siblings, out *core.Out) int {
@@ -330,7 +330,7 @@ func (r *Replica) putShortened(dataKey []byte, rec record, shortened version.Sib
 // Drop removes the given clock entries, except those that a version in the set needs. It
 // does so even if the key has changed. It returns the number of removed actors. The
 // caller must know that these actors mint no more versions, and from a round of
-// docs/design.md, "Removing tombstones", that no node has a version of them.
+// contributing/design.md, "Removing tombstones", that no node has a version of them.
 func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, _, _ := r.load(dataKey, out)

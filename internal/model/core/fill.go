@@ -13,7 +13,7 @@ import (
 )
 
 // Fill is the progress of a new disk that copies the partitions which its node owns already
-// (docs/design.md, "New disks"). The numbers count since the start of the process. Partitions that a
+// (contributing/design.md, "New disks"). The numbers count since the start of the process. Partitions that a
 // node gains in a layout change count only in Incomplete.
 type Fill struct {
 	// Partitions is the number of partitions that were not filled, and Left the number of those that

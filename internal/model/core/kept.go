@@ -6,7 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// Kept describes the records that a node has discarded because of damage, and keeps outside its store (docs/design.md,
+// Kept describes the records that a node has discarded because of damage, and keeps outside its store (contributing/design.md,
 // "Damaged disks"). The zero value means that it keeps none.
 type Kept struct {
 	Lost Lost // the discarded ranges

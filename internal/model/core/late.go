@@ -4,7 +4,7 @@ import "time"
 
 // No write begins late. A sender that gets no answer repeats its write at another node, and its client goes on to
 // write newer values. If the first node began the write then, it would replace these or bring the old value back
-// (docs/design.md, "Late and repeated writes").
+// (contributing/design.md, "Late and repeated writes").
 
 // BacklogTime is how long after a standstill a node takes the requests that it reads for ones that were waiting in its
 // sockets.

@@ -18,7 +18,7 @@ const (
 	RoundKinds                         // the number of kinds
 )
 
-// The messages of removal rounds (docs/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
+// The messages of removal rounds (contributing/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
 // repeat them. Both sides must have the same layouts, and the same digest Members of the members and of the holders' starts.
 type (
 	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes. It needs FormatRounds.

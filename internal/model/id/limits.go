@@ -59,13 +59,13 @@ const (
 )
 
 // MaxMessageAge is the age above which a message of a peer is dropped. It limits how late a copy
-// of old state can arrive, and so makes the removal of tombstones safe. See "Message age" in docs/design.md.
+// of old state can arrive, and so makes the removal of tombstones safe. See "Message age" in contributing/design.md.
 const MaxMessageAge = 60 * time.Second
 
 // MaxDiskAge is the maximum age of a disk stamp with which a starting node serves at once. If
 // the stamp is older, other members must confirm the disk first: it could bring back deleted
 // keys that the cluster has removed. The time is long enough for a restart, an update and a
-// reboot. See "Old disks" in docs/design.md.
+// reboot. See "Old disks" in contributing/design.md.
 const MaxDiskAge = 5 * time.Minute
 
 // MinTombstoneTTL is the minimum time for which a removal round waits. A copy of old state

@@ -16,7 +16,7 @@
 // A node never continues a share of an earlier start, because its disk may have lost a part of it. It begins a new
 // share, which carries the amounts of the earlier ones. If a later state of such a share appears, the difference
 // is added. Once the clock of the key has no entry for the actor of a carried amount, all holders have confirmed
-// that this actor has no version (docs/design.md, "Removing tombstones"). But a later share may still have an unknown
+// that this actor has no version (contributing/design.md, "Removing tombstones"). But a later share may still have an unknown
 // state that carries the amount too. So a share absorbs an amount, which makes it a part of its own, only when the
 // actors of all later amounts have left the clock as well. Generations record this order.
 //

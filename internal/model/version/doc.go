@@ -1,5 +1,5 @@
 // Package version tracks causality: dots, clocks, sibling sets and context tokens. It has the
-// rules to compare, merge and mint them (docs/design.md, "Versions and contexts").
+// rules to compare, merge and mint them (contributing/design.md, "Versions and contexts").
 //
 // A [Dot] is the unique name of a version: an actor and a counter. A [Clock] is a set of dots. It
 // consists of a vector, which has for each actor the counter up to which all dots are covered,

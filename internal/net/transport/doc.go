@@ -42,7 +42,7 @@
 // # Age
 //
 // A node must never process a message that is older than id.MaxMessageAge, or M. The
-// removal of tombstones depends on this (docs/design.md, "Message age"). Deadlines limit
+// removal of tombstones depends on this (contributing/design.md, "Message age"). Deadlines limit
 // the time that a message spends at its sender and at its receiver. A deadline is a time on
 // the clock Mono of its node. It is sent as the remaining time, and the receiver adds that
 // to its own Mono at the arrival of the first part. No clock measures the time in between,

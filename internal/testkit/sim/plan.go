@@ -29,7 +29,7 @@ const (
 	defaultPartition = 16
 
 	// minTTL is the shortest TTL of tombstones when no disk is older than its node: twice the
-	// maximum age of a message (docs/design.md, "Message age").
+	// maximum age of a message (contributing/design.md, "Message age").
 	minTTL = 2 * id.MaxMessageAge
 )
 

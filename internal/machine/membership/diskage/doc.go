@@ -3,7 +3,7 @@
 // A disk that was restored from a backup may have values whose tombstones are gone. So each
 // node writes a growing number, the disk stamp, once a minute, and its peers remember the
 // newest one. A starting node serves its data when enough peers have confirmed the disk: they
-// remember no stamp that is much newer than the one on it. docs/design.md, "Old disks", has
+// remember no stamp that is much newer than the one on it. contributing/design.md, "Old disks", has
 // the protocol. The scenarios removal-then-restore and set-aside-too-much show why it is needed.
 //
 // # Further rules

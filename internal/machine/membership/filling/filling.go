@@ -1,4 +1,4 @@
-// Package filling tells the other members what this node's disk lacks (docs/design.md, "New disks").
+// Package filling tells the other members what this node's disk lacks (contributing/design.md, "New disks").
 //
 // A disk that joins a cluster gets a mark, in the batch of its identity. From then on only the partitions that the shards have
 // copied are filled. The shards store which ones these are, and report their progress, which goes into this node's record.
