@@ -27,8 +27,8 @@ func NeedOfAdmin() Need { return Need{rights: []core.Right{core.RightAdmin}, all
 //nolint:gochecknoglobals // a table that is never written
 var needs = func() map[string]Need {
 	of, open, user := NeedOfOp, Need{open: true}, Need{}
-	read, admin, readWrite := []core.Right{core.RightRead}, []core.Right{core.RightAdmin}, []core.Right{core.RightRead, core.RightWrite}
-	readAll, adminAll := Need{rights: read, all: true}, Need{rights: admin, all: true}
+	read, readWrite := []core.Right{core.RightRead}, []core.Right{core.RightRead, core.RightWrite}
+	readAll, adminAll := Need{rights: read, all: true}, NeedOfAdmin()
 	return map[string]Need{
 		"GET /v1/kv/":    of(core.OpGet),
 		"PUT /v1/kv/":    of(core.OpPut),
