@@ -100,7 +100,7 @@ func choose(flag, list string, allowed ...string) ([]string, error) {
 	chosen := strings.Split(list, ",")
 	for _, name := range chosen {
 		if !slices.Contains(allowed, name) {
-			return nil, fmt.Errorf("-%s has %q; with -jobs, %s are allowed", flag, name, strings.Join(allowed, ", "))
+			return nil, fmt.Errorf("-%s has %q; %s are allowed", flag, name, strings.Join(allowed, ", "))
 		}
 	}
 	return slices.DeleteFunc(allowed, func(name string) bool { return !slices.Contains(chosen, name) }), nil

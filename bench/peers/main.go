@@ -4,6 +4,7 @@
 //	peer-bench -out results.jsonl
 //	peer-bench -stores redis -callers 16 -rounds 1
 //	peer-bench -jobs
+//	peer-bench -day
 //	peer-bench -conditional
 //	peer-bench -renewals
 //	peer-bench -volume 1000000,10000000
@@ -35,6 +36,7 @@ const (
 type command struct {
 	load
 	jobFlags
+	dayFlags
 	jobs           bool
 	stores         string
 	rounds         int
@@ -79,12 +81,15 @@ func main() {
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
 	flag.BoolVar(&c.jobs, "jobs", false, "measure sessions, rate limits, carts and refills, beside Redis; README.md has its stores and defaults")
 	flag.StringVar(&c.parts, "parts", "", "with -jobs: some of rates, costs and refill, separated by commas (default: these three); or large, with numbers of entries in -size")
-	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
-	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs: compare only these builds of dynamo, separated by commas, in short turns")
+	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs or -day: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
+	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs or -day: compare only these builds of dynamo, separated by commas, in turns")
 	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
-	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak)")
+	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak); with -day: in place of -peak-share")
 	flag.IntVar(&c.manyKeys, "many-keys", 400_000, "with -jobs: number of sessions for the parts costs and refill")
-	flag.StringVar(&c.chart, "chart", "", "with -jobs: draw the rates of 64 callers beside those of Redis into this SVG file")
+	flag.StringVar(&c.chart, "chart", "", "with -jobs: draw the rates of 64 callers beside those of Redis into this SVG file; with -day: the latest day")
+	flag.BoolVar(&c.day, "day", false, "measure the latencies of a shop beside backups, pipelines, failures and other events")
+	flag.StringVar(&c.events, "events", "", "with -day: some of its events, separated by commas (default: all)")
+	flag.Float64Var(&c.peakShare, "peak-share", besideShare, "with -day: the rate of the shop, as a share of its peak rate")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
 	flag.IntVar(&c.rows, "rows", 0, "measure ranges and writes with so many rows of 200 bytes, beside ordinary keys")
 	flag.StringVar(&c.keyFile, "encryption-key-file", "", "with -rows: encrypt the disks with the key in this file")
@@ -131,6 +136,12 @@ func (c *command) run() error {
 	}
 	c.phase = time.Duration(c.seconds * float64(time.Second))
 	c.load.warm = time.Duration(c.warm * float64(time.Second))
+	if c.day {
+		return c.measureDays()
+	}
+	if err := refuseFlags("a run without -day", "events", "peak-share"); err != nil {
+		return err
+	}
 	if c.jobs {
 		return c.measureJobs()
 	}
