@@ -286,12 +286,11 @@ type Config struct {
 }
 
 // AdmissionConfig limits background work: delivering hints, comparing and repairing replicas,
-// moving partitions, removing tombstones and, in the engines lss and badger, compaction. Each
-// piece of work needs a slot. Its rate rises while requests are far below LatencyThreshold and few are in
-// progress, or while they are nearly as fast as at rest. While they are above LatencyThreshold there are
-// also fewer slots, but always MinSlots, so that the work goes on.
+// moving partitions, listing keys, removing tombstones and compaction. Beside clients it gets TimeShare of the time.
+// Each piece of work needs a slot. While requests are slower than LatencyThreshold there are fewer slots, but always
+// MinSlots, so that the work goes on.
 type AdmissionConfig struct {
-	// Reduce background work while client requests are slow (default true).
+	// Slow down background work and pipelines beside other clients (default true).
 	Enabled bool
 	// P99 latency of requests above which background work is reduced, between 1ms and 1m
 	// (default 100ms).
@@ -305,10 +304,15 @@ type AdmissionConfig struct {
 	// Number of latest requests for the p99 latency, between 10 and 100000 (default 1000).
 	Window int
 	// Limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an
-	// equal share, which must be at least 65536, or 0 (the latency of requests sets the rate).
+	// equal share, which must be at least 65536, or 0 (no limit).
 	//
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64
+	// Share of its time for which each shard and each compaction may do background work beside
+	// clients, between 0.01 and 1, or 0 (the default) (default 0.2).
+	//
+	// A higher share makes refills and backups faster, and the requests beside them slower.
+	TimeShare float64
 }
 
 // RoomConfig says how much space a node keeps free in the file system of its data directory, or

@@ -61,7 +61,7 @@ func TestKeys(t *testing.T) {
 		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: core.NewKey("a")}, q.Timeout); r.Code != core.CodeOK {
 			t.Errorf("a read of the list: %v", r.Code)
 		}
-		if st := b.Status(); st.Self != "n1" || b.Refuses(core.OpList, core.Key{}, time.Second) != core.CodeOK {
+		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, core.Key{}, time.Second) != core.CodeOK {
 			t.Errorf("the backend of the list is %s", st.Self)
 		}
 		switch q.Cursor {

@@ -290,6 +290,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	a := &c.Admission
 	n.Admit, n.Admission = a.Enabled, admission.SlotLimits{
 		Target: a.LatencyThreshold, MinSlots: a.MinSlots, MaxSlots: a.MaxSlots, Window: a.Window, BytesPerSecond: a.BytesPerSecond,
+		TimeShare: a.TimeShare,
 	}
 	n.Space = space.Thresholds{
 		Low:  space.Threshold{Bytes: uint64(c.Room.LowBytes), Share: c.Room.LowShare},

@@ -319,7 +319,9 @@ func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 }
 
 // Refuses implements rules.Backend. Do refuses requests.
-func (backend) Refuses(core.Op, core.Key, time.Duration) core.Code { return core.CodeOK }
+func (backend) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+	return core.CodeOK
+}
 
 // Status implements rules.Backend.
 func (b backend) Status() core.ClusterStatus {

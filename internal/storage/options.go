@@ -87,6 +87,9 @@ type Options struct {
 	// should use less of the machine. It is called often and from any goroutine. It
 	// must not block and must not use the engine.
 	Throttled func() bool
+	// TimeShare, if not nil, returns the share of the time for which a compaction or a write-back of pebble should work, or 0
+	// for no limit. It is called like Throttled.
+	TimeShare func() float64
 	// Buckets are the bounds of the histogram of sync durations. Without them,
 	// durations are not counted.
 	Buckets []time.Duration

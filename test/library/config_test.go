@@ -164,6 +164,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"Admission.MaxSlots", func(c *dynamo.Config) { c.Admission.MaxSlots = 0 }, []string{"MaxSlots is 0", "between 1 and 1024"}},
 		{"Admission.MaxSlots", func(c *dynamo.Config) { c.Admission.MaxSlots = 2000 }, []string{"MaxSlots is 2000"}},
 		{"Admission.Window", func(c *dynamo.Config) { c.Admission.Window = 9 }, []string{"Window is 9", "between 10 and 100000"}},
+		{"Admission.TimeShare", func(c *dynamo.Config) { c.Admission.TimeShare = 20 }, []string{"is 20", "between 0.01 and 1"}},
 		{"Admission.BytesPerSecond", func(c *dynamo.Config) { c.Admission.BytesPerSecond = 1 << 10 }, []string{"is 1024", "at least 65536"}},
 	}...)
 	checked := map[string]bool{}

@@ -861,6 +861,9 @@ type Envelope struct {
 	// Rows has a bit for each key of the message, lowest bit first, which is set if the key is a row. Missing bits are 0. The keys
 	// count in this order: after, until or through, even if they are empty, and then those of the items.
 	Rows []byte `protobuf:"bytes,60,opt,name=rows,proto3" json:"rows,omitempty"`
+	// Traffic says for whom a request runs: 0 for a connection with few requests under way, 1 for one with many, and any other
+	// number for background work. It only affects the pace of other work, so a node may ignore it.
+	Traffic uint32 `protobuf:"varint,91,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	// Types that are valid to be assigned to Message:
 	//
 	//	*Envelope_Apply
@@ -1014,6 +1017,13 @@ func (x *Envelope) GetRows() []byte {
 		return x.Rows
 	}
 	return nil
+}
+
+func (x *Envelope) GetTraffic() uint32 {
+	if x != nil {
+		return x.Traffic
+	}
+	return 0
 }
 
 func (x *Envelope) GetMessage() isEnvelope_Message {
@@ -4113,7 +4123,9 @@ type Listed struct {
 	// fields above are empty.
 	Same bool `protobuf:"varint,4,opt,name=same,proto3" json:"same,omitempty"`
 	// Unfilled is the same as in ReadReply.
-	Unfilled      bool `protobuf:"varint,5,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	Unfilled bool `protobuf:"varint,5,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	// Pause is the same as in PullReply.
+	Pause         int64 `protobuf:"varint,6,opt,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4181,6 +4193,13 @@ func (x *Listed) GetUnfilled() bool {
 		return x.Unfilled
 	}
 	return false
+}
+
+func (x *Listed) GetPause() int64 {
+	if x != nil {
+		return x.Pause
+	}
+	return 0
 }
 
 // Track asks a holder of the envelope's partition to note which keys change during a removal round.
@@ -7344,7 +7363,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xd8\x14\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xf2\x14\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -7356,7 +7375,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05trace\x18( \x01(\fR\x05trace\x12\x1f\n" +
 	"\vvote_number\x188 \x01(\x06R\n" +
 	"voteNumber\x12\x12\n" +
-	"\x04rows\x18< \x01(\fR\x04rows\x12(\n" +
+	"\x04rows\x18< \x01(\fR\x04rows\x12\x18\n" +
+	"\atraffic\x18[ \x01(\rR\atraffic\x12(\n" +
 	"\x05apply\x18\a \x01(\v2\x10.dynamo.v1.ApplyH\x00R\x05apply\x12.\n" +
 	"\aapplied\x18\b \x01(\v2\x12.dynamo.v1.AppliedH\x00R\aapplied\x12%\n" +
 	"\x04read\x18\t \x01(\v2\x0f.dynamo.v1.ReadH\x00R\x04read\x125\n" +
@@ -7593,13 +7613,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05bytes\x18\x06 \x01(\rR\x05bytes\x12\x12\n" +
 	"\x04root\x18\a \x01(\fR\x04root\x12'\n" +
 	"\x04rows\x18\b \x01(\v2\x13.dynamo.v1.RowRangeR\x04rows\x12 \n" +
-	"\vcollections\x18\t \x01(\bR\vcollections\"\x8d\x01\n" +
+	"\vcollections\x18\t \x01(\bR\vcollections\"\xa3\x01\n" +
 	"\x06Listed\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x12\n" +
 	"\x04same\x18\x04 \x01(\bR\x04same\x12\x1a\n" +
-	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"\xa0\x01\n" +
+	"\bunfilled\x18\x05 \x01(\bR\bunfilled\x12\x14\n" +
+	"\x05pause\x18\x06 \x01(\x03R\x05pause\"\xa0\x01\n" +
 	"\x05Track\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x06R\x05round\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12\x12\n" +

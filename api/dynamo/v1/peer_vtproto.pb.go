@@ -259,6 +259,13 @@ func (m *Envelope) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.Traffic != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Traffic))
+		i--
+		dAtA[i] = 0x5
+		i--
+		dAtA[i] = 0xd8
+	}
 	if len(m.Rows) > 0 {
 		i -= len(m.Rows)
 		copy(dAtA[i:], m.Rows)
@@ -3750,6 +3757,11 @@ func (m *Listed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Pause != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Pause))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Unfilled {
 		i--
 		if m.Unfilled {
@@ -6595,6 +6607,9 @@ func (m *Envelope) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Traffic != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Traffic))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -8123,6 +8138,9 @@ func (m *Listed) SizeVT() (n int) {
 	}
 	if m.Unfilled {
 		n += 2
+	}
+	if m.Pause != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Pause))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -11859,6 +11877,25 @@ func (m *Envelope) UnmarshalVT(dAtA []byte) error {
 				m.Message = &Envelope_Published{Published: v}
 			}
 			iNdEx = postIndex
+		case 91:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Traffic", wireType)
+			}
+			m.Traffic = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Traffic |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -17474,6 +17511,25 @@ func (m *Listed) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Unfilled = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Pause", wireType)
+			}
+			m.Pause = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Pause |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

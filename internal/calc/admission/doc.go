@@ -2,28 +2,28 @@
 // work a node does beside them. All types are calculators: they take the time as an argument.
 //
 //	RequestLimiter  decides for each client request of a shard: run it, let it wait or refuse it
-//	SlotLimiter     sets the number of a node's background slots and their rate by the latency of its requests
+//	Presence        says whether clients are present
+//	TimeBudget      keeps the background work of one worker within a share of the time
 //	SlotPool        gives a shard's background slots to its machines in turn
+//	SlotLimiter     takes slots away while requests are slow
+//
+// # The share of the time
+//
+// While a node works for clients, its own or those of peers, each worker rests after a step of background work, in proportion to
+// the time that the step took. Workers are the loops of the shards, and the engine's compactions, write-backs and merges. Without
+// clients nobody rests.
+//
+// What a shard does for the background work of peers counts too. Its answers to copies and lists say how long the peer must pause.
+// Those to repairs, delivered hints and moved keys name a rate instead. Other work that makes peers write gets no such answers,
+// so it keeps a slot's part of UsualRate: removals of tombstones, guarded keys, and hints for fallbacks and other datacentres.
 //
 // # Background slots
 //
-// A piece of background work holds a slot from its start until the data that it moved is
-// durable or acknowledged, and until the rate of one slot covers the cost.
-//
-// The rate has no fixed value, unless an operator has set a limit. It grows while work waits for it, and
-// falls while the mean latency of requests is higher than allowed (pacer.go). The higher of two latencies is allowed:
-//
-//   - an eighth of the target, or less if more than eight requests would then be in progress at a time.
-//     This is the limit of a node with spare capacity.
-//   - 1.5 times the mean latency at rest. This is the limit of a node that is busy or has a slow disk.
-//
-// A node that serves a copy keeps its own rate too: each answer says how long the peer must pause. The
-// answers to repairs, delivered hints and moved keys name the rate of a slot instead. Other work that makes
-// peers write gets no such answers, so its rate does not grow: removals of tombstones, guarded keys, and
-// hints for fallbacks and other datacentres.
+// A piece of background work holds a slot from its start until the data that it moved is durable or acknowledged, and until it
+// has rested. Slots have a rate in bytes only if an operator has set one, or while some are taken away.
 //
 // While the p99 is above the target and new requests are slow too, the number of slots is halved again
-// and again, down to MinSlots, and the highest rate with it. After a second in which requests were well below
+// and again, down to MinSlots, and each gets its part of UsualRate. After a second in which requests were well below
 // the target, slots come back: one if the latency is near the target, and all if it is far below or
 // there was no request. Fewer than MinSamples samples limit nothing.
 //
@@ -34,7 +34,7 @@
 //
 // # Costs
 //
-// A key costs 2 KiB beside its bytes, or 256 bytes if it is one of many in a message, because small
+// For a rate, a key costs 2 KiB beside its bytes, or 256 bytes if it is one of many in a message, because small
 // keys take time too. In a list it costs 32 bytes. With fewer slots than shards, the slots are
 // slower.
 //
@@ -53,12 +53,18 @@
 // retries and more load. Work that has begun goes first. The other requests wait at the node that the client has called,
 // as long as they can still be answered in time (backlog.go).
 //
+// Connections take turns (turns.go). That orders only the requests that wait. Those that run fill the queues of the peers and the
+// batches of the disks. So while quiet connections are present, each busy one also has a window (line.go).
+//
 // # Decisions
 //
-//   - The rate follows the mean latency. The p99 of a short period is its slowest request, and some
-//     requests wait for a step of background work at any rate. The median does not see these waits at all.
-//   - A node with spare capacity may have many times its latency at rest. That latency is shorter than one
-//     step of background work, so a limit relative to it keeps the work at its floor.
+//   - The budget counts time, and not bytes. A listed key and a copied one cost about the same, and a step that waits for a
+//     disk blocks its shard as well as one that computes. On a busy machine steps take longer, and so do the rests.
+//   - The share is fixed. A controller that follows the latency of requests needs that at rest, which it can only learn by stopping
+//     the work, and is too late for a task of a few seconds. The latency of Go's scheduler, by which CockroachDB steers, does not
+//     show that requests wait for the loop of their shard.
+//   - A window follows the times of its own requests. A small fixed one would starve the callers of a shared connection if disks
+//     are slow or peers far away.
 //   - The limit of running requests follows the fastest quarter of them. With the median or the
 //     p99, one slow peer would lower it. Requests to a slow peer would fill a fixed limit. CoDel
 //     does not help, because the queue is short if peers are slow.

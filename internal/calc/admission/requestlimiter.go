@@ -37,6 +37,8 @@ const (
 type Request interface {
 	// Times returns when the request has arrived, until when it may begin, and its deadline.
 	Times() (arrived, beginBy, deadline time.Duration)
+	// From returns the connection that has sent the request.
+	From() core.Connection
 }
 
 // RequestLimiter decides which client requests a shard runs, so that it answers them in time.
@@ -50,8 +52,8 @@ type Request interface {
 // that need it. A limit that is not used falls back to IdleRunning, or to the number of requests that
 // end in an interval.
 //
-// A request above the limit waits, in the order of arrival and before it has cost anything. So a client
-// that waits for its replies is slowed down. Backlog says for how long a request may wait.
+// A request above the limit waits before it has cost anything. So a client that waits for its replies is slowed down. The
+// connections take turns, and the requests of each begin in the order of their arrival. Backlog says for how long a request may wait.
 //
 // Use NewRequestLimiter.
 type RequestLimiter[R Request] struct {
@@ -59,9 +61,10 @@ type RequestLimiter[R Request] struct {
 	limit                  int // of running requests
 	running                int
 
-	waiting      []R           // oldest first
-	waitingSince time.Duration // since then, waiting was never empty
-	sweepAt      time.Duration // no request in waiting must be refused before this time
+	turns        turns[R]
+	waitingSince time.Duration            // since then, some request has always waited for the limit
+	sweepAt      time.Duration            // no waiting request must be refused before this time
+	busiest      map[core.Connection]bool // at the end of the latest interval; immutable
 
 	measuredAt  time.Duration // the end of the latest interval
 	ended       int           // requests since measuredAt
@@ -75,91 +78,113 @@ type RequestLimiter[R Request] struct {
 
 // NewRequestLimiter returns the limiter of an idle shard. Its limit stays within the given range, and maxRunning wins if it is lower.
 func NewRequestLimiter[R Request](minRunning, maxRunning int) *RequestLimiter[R] {
-	return &RequestLimiter[R]{minRunning: minRunning, maxRunning: maxRunning, limit: min(IdleRunning, maxRunning)}
+	return &RequestLimiter[R]{
+		minRunning: minRunning, maxRunning: maxRunning, limit: min(IdleRunning, maxRunning),
+		turns: turns[R]{lines: map[core.Connection]*line[R]{}, widensAt: core.Never},
+	}
 }
 
-// MayBegin reports whether a new request may begin without waiting.
-func (l *RequestLimiter[R]) MayBegin(now time.Duration) bool {
+// UseWindows says whether each connection may only run the requests that fit into its window.
+func (l *RequestLimiter[R]) UseWindows(yes bool) { l.turns.useWindows = yes }
+
+// MayBegin reports whether a new request of a connection may begin without waiting.
+func (l *RequestLimiter[R]) MayBegin(now time.Duration, from core.Connection) bool {
 	l.measure(now)
-	return len(l.waiting) == 0 && l.running < l.limit
+	return l.running < l.limit && l.turns.isFirst(from)
 }
 
 // Add lets a new request wait and returns CodeOK, or returns the code with which the caller must refuse it.
 func (l *RequestLimiter[R]) Add(now time.Duration, r R) core.Code {
 	backlog := l.Backlog(now)
-	if len(l.waiting) >= MaxWaiting {
+	if backlog.freeFor(r.From()) <= 0 {
 		return core.CodeOverloaded
 	}
 	arrived, _, deadline := r.Times()
-	if code := backlog.judge(r, now+backlog.wait(0, deadline-arrived)); code != core.CodeOK {
+	if code := backlog.judge(r, now+backlog.wait(r.From(), 0, deadline-arrived)); code != core.CodeOK {
 		return code
 	}
-	if len(l.waiting) == 0 {
-		l.waitingSince, l.sweepAt = now, core.Never
+	if l.turns.waiting == 0 {
+		l.waitingSince = now
+		l.sweepAt = core.Never
 	}
-	l.keep(r)
+	l.turns.add(r)
+	l.planSweep(r)
 	return core.CodeOK
 }
 
-// keep appends a request to those that wait. It is swept at the latest when it could not even be answered without any delay.
-func (l *RequestLimiter[R]) keep(r R) {
+// planSweep makes RefuseLate due when a waiting request could not even be answered without any delay.
+func (l *RequestLimiter[R]) planSweep(r R) {
 	arrived, beginBy, _ := r.Times()
-	l.waiting = append(l.waiting, r)
 	l.sweepAt = min(l.sweepAt, arrived+Backlog{}.patience(beginBy-arrived)+1)
 }
 
-// Next removes the first waiting request, if another one may run. With CodeOK the request may begin. Otherwise it has
-// waited for too long, and the caller must refuse it with this code.
+// Next removes the waiting request whose turn it is, if another one may run. With CodeOK the request may begin. Otherwise it has
+// waited for too long, and the caller must refuse it with this code. The caller repeats Next until ok is false.
 func (l *RequestLimiter[R]) Next(now time.Duration) (r R, code core.Code, ok bool) {
-	if len(l.waiting) == 0 {
+	l.turns.widensAt = core.Never // unless turns.next finds full windows
+	if l.turns.waiting == 0 {
 		return r, 0, false
 	}
-	if l.measure(now); l.running >= l.limit {
+	l.measure(now)
+	if l.running >= l.limit {
 		return r, 0, false
 	}
-	r = l.waiting[0]
-	clear(l.waiting[:1])
-	l.waiting = l.waiting[1:]
+	if r, ok = l.turns.next(now); !ok {
+		// Only windows hold requests back. The shard could do more, so its present rate must not make it refuse any.
+		l.waitingSince = now
+		return r, 0, false
+	}
 	return r, l.Backlog(now).judge(r, now), true
 }
 
-// Due returns when RefuseLate must be called, or core.Never.
+// Due returns when RefuseLate and Next must be called, or core.Never.
 func (l *RequestLimiter[R]) Due() time.Duration {
-	if len(l.waiting) == 0 {
+	if l.turns.waiting == 0 {
 		return core.Never
 	}
-	return l.sweepAt
+	return min(l.sweepAt, l.turns.widensAt)
 }
 
 // RefuseLate removes the requests that have waited for too long, and calls refuse for each.
 func (l *RequestLimiter[R]) RefuseLate(now time.Duration, refuse func(R, core.Code)) {
-	if l.Due() > now {
+	if l.turns.waiting == 0 || l.sweepAt > now {
 		return
 	}
-	backlog, all := l.Backlog(now), l.waiting
-	l.waiting, l.sweepAt = all[:0], core.Never
-	for _, r := range all {
+	backlog := l.Backlog(now)
+	l.sweepAt = core.Never
+	l.turns.removeIf(func(r R) bool {
 		if code := backlog.judge(r, now); code != core.CodeOK {
 			refuse(r, code)
-		} else {
-			l.keep(r)
+			return true
 		}
-	}
-	clear(all[len(l.waiting):])
+		l.planSweep(r)
+		return false
+	})
 }
 
-// Waiting returns the requests that wait. The caller must not change or keep the slice.
-func (l *RequestLimiter[R]) Waiting() []R { return l.waiting }
+// Waiting returns the number of requests that wait.
+func (l *RequestLimiter[R]) Waiting() int { return l.turns.waiting }
 
-// Began records a request that has begun.
-func (l *RequestLimiter[R]) Began() { l.running++ }
+// AllWaiting returns the requests that wait.
+func (l *RequestLimiter[R]) AllWaiting() (all []R) {
+	for _, n := range l.turns.order {
+		all = append(all, n.waiting...)
+	}
+	return all
+}
+
+// Began records a request of a connection that has begun. It returns whether the connection is quiet or busy.
+func (l *RequestLimiter[R]) Began(now time.Duration, from core.Connection) core.Traffic {
+	l.running++
+	return l.turns.lineOf(from).began(now)
+}
 
 // Running returns the number of requests that have begun and not finished.
 func (l *RequestLimiter[R]) Running() int { return l.running }
 
 // Finished records a request that has ended: the time since it began, and the time that it should have taken at most.
-// With a target of 0 the request shows that requests end, but not that they are fast.
-func (l *RequestLimiter[R]) Finished(took, target time.Duration) {
+// With a target of 0 the request shows that requests end, but not that they are fast. It returns the same as Began.
+func (l *RequestLimiter[R]) Finished(now time.Duration, from core.Connection, took, target time.Duration) core.Traffic {
 	l.running--
 	l.ended++
 	l.slowest = max(l.slowest, took)
@@ -170,6 +195,7 @@ func (l *RequestLimiter[R]) Finished(took, target time.Duration) {
 	default:
 		l.slow++
 	}
+	return l.turns.finished(now, from, took)
 }
 
 // measure ends the current interval when it is over.
@@ -184,6 +210,8 @@ func (l *RequestLimiter[R]) measure(now time.Duration) {
 	l.measuredAt, l.ended, l.slowest, l.lastSlowest = now, 0, 0, l.slowest
 	l.adjust(now, stuck)
 	l.limit = min(l.limit, max(IdleRunning, l.peak, 2*l.running), l.maxRunning)
+	l.busiest = l.turns.busiest()
+	l.turns.forgetIdle(now)
 }
 
 // adjust sets the limit by the requests that have ended since the last adjustment. stuck means
@@ -204,9 +232,13 @@ func (l *RequestLimiter[R]) adjust(now time.Duration, stuck bool) {
 
 // Backlog returns what decides about new requests at present.
 func (l *RequestLimiter[R]) Backlog(now time.Duration) Backlog {
-	b := Backlog{Free: MaxWaiting - len(l.waiting), slowest: max(l.slowest, l.lastSlowest)}
-	if len(l.waiting) > 0 {
-		b.waiting, b.lasted, b.peak = len(l.waiting), now-l.waitingSince, l.peak
+	b := Backlog{Free: MaxWaiting - l.turns.waiting, slowest: max(l.slowest, l.lastSlowest)}
+	if l.turns.waiting > 0 {
+		b.waiting = l.turns.waiting
+		b.connections = len(l.turns.order)
+		b.busiest = l.busiest
+		b.lasted = now - l.waitingSince
+		b.peak = l.peak
 	}
 	return b
 }

@@ -25,10 +25,10 @@ func newShard(limit int) *shard {
 // nextInterval ends an interval in which these numbers of requests were fast and slow, and at whose end others run.
 func (s *shard) nextInterval(fast, slow, running int) {
 	for range fast {
-		s.Finished(target, target)
+		s.Finished(s.now, 0, target, target)
 	}
 	for range slow {
-		s.Finished(target+1, target)
+		s.Finished(s.now, 0, target+1, target)
 	}
 	s.now += interval
 	s.running = running
@@ -45,7 +45,7 @@ func (s *shard) fill(t *testing.T, n int) {
 	t.Helper()
 	for range n {
 		if code := s.Add(s.now, s.put(time.Minute)); code != core.CodeOK {
-			t.Fatalf("a request gets %v while %d wait", code, len(s.waiting))
+			t.Fatalf("a request gets %v while %d wait", code, s.Waiting())
 		}
 	}
 }
@@ -58,10 +58,10 @@ func TestLimitGrowsWhileRequestsAreFast(t *testing.T) {
 			t.Fatalf("limit %d after %d, although a quarter of the requests is fast", s.limit, before)
 		}
 	}
-	if s.running = 9_999; !s.MayBegin(s.now) {
+	if s.running = 9_999; !s.MayBegin(s.now, 0) {
 		t.Error("a request may not begin below the limit")
 	}
-	if s.Began(); s.MayBegin(s.now) {
+	if s.Began(s.now, 0); s.MayBegin(s.now, 0) {
 		t.Error("more than maxRunning requests may run")
 	}
 }
@@ -104,7 +104,7 @@ func TestLocalRequestsSetNoLimit(t *testing.T) {
 	s := newShard(1000)
 	for range 30 {
 		for range 500 {
-			s.Finished(target, 0)
+			s.Finished(s.now, 0, target, 0)
 		}
 		if s.nextInterval(0, 0, 1000); s.limit < 1000 {
 			t.Fatalf("limit %d although requests end", s.limit)
@@ -138,9 +138,9 @@ func TestHowLongRequestsWait(t *testing.T) {
 			s := newShard(IdleRunning)
 			q := s.put(2 * time.Second)
 			q.BeginBy = s.now + tt.beginWithin
-			s.Began()
+			s.Began(s.now, 0)
 			s.Add(s.now, q)
-			s.Finished(tt.slowest, target)
+			s.Finished(s.now, 0, tt.slowest, target)
 			if got, code, _ := s.Next(s.now + waited); got != q || code != want {
 				t.Errorf("%s: %v after %v; want %v", name, code, waited, want)
 			}
@@ -172,7 +172,7 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 	s := newShard(MinRunning)
 	s.fill(t, 1000)
 	s.nextInterval(1, 0, MinRunning)
-	if !s.Backlog(s.now).Accepts(0, time.Second) {
+	if !s.Backlog(s.now).Accepts(0, 0, time.Second) {
 		t.Error("a request is refused by the rate of a shard that has just been idle")
 	}
 	for range 10 {
@@ -180,11 +180,11 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 	}
 	s.nextInterval(0, 0, MinRunning) // a pause does not count much; the queue takes about a second
 	for timeout, want := range map[time.Duration]core.Code{time.Second: core.CodeOverloaded, 1500 * time.Millisecond: core.CodeOK} {
-		if accepts, got := s.Backlog(s.now).Accepts(0, timeout), s.Add(s.now, s.put(timeout)); got != want || accepts != (want == core.CodeOK) {
+		if accepts, got := s.Backlog(s.now).Accepts(0, 0, timeout), s.Add(s.now, s.put(timeout)); got != want || accepts != (want == core.CodeOK) {
 			t.Errorf("a request with a timeout of %v gets %v, and the backlog accepts it: %v; want %v", timeout, got, accepts, want)
 		}
 	}
-	if s.Backlog(s.now).Accepts(500, 1500*time.Millisecond) {
+	if s.Backlog(s.now).Accepts(0, 500, 1500*time.Millisecond) {
 		t.Error("the requests that come first do not count")
 	}
 	q := s.put(2 * time.Second)
@@ -197,10 +197,10 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 func TestWaitingRequestsAreBounded(t *testing.T) {
 	s := newShard(MinRunning)
 	s.fill(t, MaxWaiting)
-	if s.Backlog(s.now).Accepts(0, time.Minute) || s.Add(s.now, s.put(time.Minute)) != core.CodeOverloaded {
+	if s.Backlog(s.now).Accepts(0, 0, time.Minute) || s.Add(s.now, s.put(time.Minute)) != core.CodeOverloaded {
 		t.Error("more than MaxWaiting requests may wait")
 	}
-	if s.MayBegin(s.now) {
+	if s.MayBegin(s.now, 0) {
 		t.Error("a new request may pass those that wait")
 	}
 }

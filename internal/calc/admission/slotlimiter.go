@@ -29,6 +29,11 @@ const (
 
 	percentile = 0.99
 
+	// UsualRate is about a third of what one disk and one core can move, in bytes a second.
+	UsualRate = 32 << 20
+	// TopRate stands for no limit. It is above what any node can move.
+	TopRate = 64 << 30
+
 	never = time.Duration(math.MaxInt64)
 )
 
@@ -39,10 +44,11 @@ type SlotLimits struct {
 	MaxSlots       int           // at least MinSlots
 	Window         int           // number of latest requests in the p99, at least MinSamples
 	BytesPerSecond int64         // of all MaxSlots slots together; 0: no fixed limit
+	TimeShare      float64       // of each worker while clients are present, at most 1; 0: DefaultTimeShare
 }
 
 // base returns the rate of which a node with fewer than MaxSlots slots gets their share.
-func (l *SlotLimits) base() int64 { return cmp.Or(l.BytesPerSecond, startRate) }
+func (l *SlotLimits) base() int64 { return cmp.Or(l.BytesPerSecond, UsualRate) }
 
 // SlotLimiter sets the number of a node's background slots, and their rate, by the latencies of its
 // client requests. Use NewSlotLimiter.
@@ -50,7 +56,6 @@ type SlotLimiter struct {
 	limits     SlotLimits
 	window     window // the latest requests
 	recent     window // those of them since changedAt, and at most recentAge old
-	pacer      pacer
 	slots      int
 	newSamples int           // samples since changedAt
 	changedAt  time.Duration // when the number of slots last changed
@@ -60,22 +65,21 @@ type SlotLimiter struct {
 // NewSlotLimiter returns a limiter that starts with MaxSlots slots.
 func NewSlotLimiter(l SlotLimits) *SlotLimiter {
 	return &SlotLimiter{
-		limits: l, window: newWindow(l.Window), recent: newWindow(l.Window), pacer: newPacer(l),
+		limits: l, window: newWindow(l.Window), recent: newWindow(l.Window),
 		slots: l.MaxSlots, changedAt: -growInterval, nextCheck: never,
 	}
 }
 
-// Add records the latencies of requests that have ended, and the background work beside them.
-func (l *SlotLimiter) Add(now time.Duration, latencies []time.Duration, w Work) {
+// Add records the latencies of requests that have ended.
+func (l *SlotLimiter) Add(now time.Duration, latencies []time.Duration) {
 	for _, d := range latencies {
 		l.window.add(now, d)
 		l.recent.add(now, d)
 	}
-	l.pacer.add(latencies, w)
 	l.newSamples += len(latencies)
 }
 
-// Adjust changes the number of slots and the rate if that is due. It reports whether the number has changed.
+// Adjust changes the number of slots if that is due. It reports whether the number has changed.
 func (l *SlotLimiter) Adjust(now time.Duration) (changed bool) {
 	l.window.expire(now - maxAge)
 	l.recent.expire(now - recentAge)
@@ -85,8 +89,7 @@ func (l *SlotLimiter) Adjust(now time.Duration) (changed bool) {
 		l.slots, l.changedAt, l.newSamples = slots, now, 0
 		l.recent.expire(never)
 	}
-	l.pacer.adjust(now, max(l.limit(), l.pacer.start)) // when the slots come back, work begins as usual
-	l.nextCheck = l.pacer.next()
+	l.nextCheck = never
 	if slots < l.limits.MaxSlots {
 		l.nextCheck = now + shrinkInterval
 	}
@@ -112,23 +115,19 @@ func (l *SlotLimiter) nextSlots(sinceChange time.Duration) int {
 	return l.slots
 }
 
-// Next returns when Adjust is due without a new latency. It is never on a node without work and with
-// MaxSlots slots.
+// Next returns when Adjust is due without a new latency. It is never with MaxSlots slots.
 func (l *SlotLimiter) Next() time.Duration { return l.nextCheck }
 
 // Slots returns the current number of slots.
 func (l *SlotLimiter) Slots() int { return l.slots }
 
-// BytesPerSecond returns the current rate of all slots together.
-func (l *SlotLimiter) BytesPerSecond() int64 { return min(l.pacer.current(), l.limit()) }
-
 // RemoteBytesPerSlot returns the highest rate of one slot for work that makes peers write.
 func (l *SlotLimiter) RemoteBytesPerSlot() int64 { return l.limits.base() / int64(l.limits.MaxSlots) }
 
-// limit returns the highest rate for the current number of slots.
-func (l *SlotLimiter) limit() int64 {
+// BytesPerSecond returns the rate of all current slots together.
+func (l *SlotLimiter) BytesPerSecond() int64 {
 	if l.slots == l.limits.MaxSlots {
-		return cmp.Or(l.limits.BytesPerSecond, topRate)
+		return cmp.Or(l.limits.BytesPerSecond, TopRate)
 	}
 	return l.RemoteBytesPerSlot() * int64(l.slots)
 }
@@ -140,5 +139,5 @@ func (l *SlotLimiter) P99() (p99 time.Duration, ok bool) {
 
 // DefaultLimits returns the limits of a node without configuration.
 func DefaultLimits() SlotLimits {
-	return SlotLimits{Target: 100 * time.Millisecond, MinSlots: 1, MaxSlots: 10, Window: 1000}
+	return SlotLimits{Target: 100 * time.Millisecond, MinSlots: 1, MaxSlots: 10, Window: 1000, TimeShare: DefaultTimeShare}
 }

@@ -16,7 +16,7 @@ func feed(l *SlotLimiter, from time.Duration, latency time.Duration) (slots []in
 	const steps, requests = 8, 8000
 	for i := range steps {
 		now := from + time.Duration(i)*time.Second/steps
-		l.Add(now, slices.Repeat([]time.Duration{latency}, requests/steps), Work{})
+		l.Add(now, slices.Repeat([]time.Duration{latency}, requests/steps))
 		l.Adjust(now)
 		slots = append(slots, l.Slots())
 	}
@@ -49,11 +49,11 @@ func TestSlotsShrinkAndGrow(t *testing.T) {
 func TestFewSamplesLimitNothing(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	slow := slices.Repeat([]time.Duration{time.Minute}, MinSamples-1)
-	l.Add(time.Second, slow, Work{})
+	l.Add(time.Second, slow)
 	if _, known := l.P99(); known || l.Adjust(time.Second) {
 		t.Errorf("%d slots after %d requests", l.Slots(), len(slow))
 	}
-	l.Add(time.Second, slow[:1], Work{})
+	l.Add(time.Second, slow[:1])
 	if p99, known := l.P99(); !known || p99 < time.Minute || !l.Adjust(time.Second) || l.Slots() != 5 {
 		t.Errorf("%d slots with a p99 of %v, known %v; want 5", l.Slots(), p99, known)
 	}
@@ -65,11 +65,11 @@ func TestOneSlowRequestInAHundred(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	latencies := slices.Repeat([]time.Duration{time.Millisecond}, 990)
 	latencies = append(latencies, slices.Repeat([]time.Duration{time.Second}, 10)...)
-	l.Add(time.Second, latencies, Work{})
+	l.Add(time.Second, latencies)
 	if l.Adjust(time.Second) {
 		t.Errorf("%d slots with 10 slow requests of 1000", l.Slots())
 	}
-	l.Add(time.Second, []time.Duration{time.Second}, Work{}) // it replaces a fast one
+	l.Add(time.Second, []time.Duration{time.Second}) // it replaces a fast one
 	if !l.Adjust(time.Second) {
 		t.Errorf("%d slots with 11 slow requests of 1000", l.Slots())
 	}
@@ -77,15 +77,23 @@ func TestOneSlowRequestInAHundred(t *testing.T) {
 
 // The slow requests of a stall stay among the latest thousand for five seconds here.
 func TestOneStallHalvesTheSlotsOnce(t *testing.T) {
-	n := newModelNode()
-	n.serve(0.1)
-	n.run(time.Minute)
-	n.Add(n.now, slices.Repeat([]time.Duration{200 * ms}, 40), Work{})
-	if n.run(time.Second); n.Slots() != 5 {
-		t.Errorf("%d slots a second after the stall; want 5", n.Slots())
+	l := NewSlotLimiter(DefaultLimits())
+	var now time.Duration
+	slotsAfter := func(d time.Duration) int {
+		for range d / (100 * ms) {
+			now += 100 * ms
+			l.Add(now, slices.Repeat([]time.Duration{ms}, 20))
+			l.Adjust(now)
+		}
+		return l.Slots()
 	}
-	if n.run(500 * ms); n.Slots() != 10 {
-		t.Errorf("%d slots after a second of fast requests; want 10", n.Slots())
+	slotsAfter(time.Minute)
+	l.Add(now, slices.Repeat([]time.Duration{200 * ms}, 40))
+	if got := slotsAfter(time.Second); got != 5 {
+		t.Errorf("%d slots a second after the stall; want 5", got)
+	}
+	if got := slotsAfter(500 * ms); got != 10 {
+		t.Errorf("%d slots after a second of fast requests; want 10", got)
 	}
 }
 
@@ -93,7 +101,7 @@ func TestFewSlowClientsKeepTheSlotsDown(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	for now := time.Duration(0); now < time.Minute; now += 100 * ms {
 		if now%(500*ms) == 0 {
-			l.Add(now, []time.Duration{500 * ms}, Work{})
+			l.Add(now, []time.Duration{500 * ms})
 		}
 		if l.Adjust(now); now > 20*time.Second && l.Slots() != 1 {
 			t.Fatalf("%d slots at %v; want 1", l.Slots(), now)

@@ -28,11 +28,21 @@ const MaxPause = time.Second
 // nothing. The machine keeps its Slot when the work ends, because the Slot remembers the cost
 // that is not yet paid.
 type Slot struct {
-	state  slotState
-	paidAt time.Duration // when the rate has covered the whole cost
-	paused bool          // until paidAt
-	round  uint64        // of the pool, when the slot was offered
-	remote int64         // the rate in the latest answer of a peer; 0: none
+	state    slotState
+	paidAt   time.Duration // when the rate has covered the whole cost
+	restedAt time.Duration // when the rest after its latest step ends
+	paused   bool          // until readyAt
+	round    uint64        // of the pool, when the slot was offered
+	remote   int64         // the rate in the latest answer of a peer; 0: none
+}
+
+// readyAt returns when the work has paid for its bytes and for its time.
+func (s *Slot) readyAt() time.Duration { return max(s.paidAt, s.restedAt) }
+
+// RestUntil lets the work pause, because a peer has asked for that or the shard has used its share of the time.
+func (s *Slot) RestUntil(at time.Duration) {
+	s.restedAt = max(s.restedAt, at)
+	s.paused = true
 }
 
 // minRemoteRate is the lowest rate that a peer can demand, in bytes a second.
@@ -68,10 +78,13 @@ type SlotPool struct {
 	taken   []*Slot // offered, held and unpaid
 	round   uint64  // the number of EndRound calls
 	waits   uint64
-	work    Work // since TakeWork
+	charged int64 // bytes, since the start
+
+	budget TimeBudget
+	share  float64 // of the shard's time; 0: no limit
+	weight Weight  // of the shard's present step; 0: it has done no background work
 
 	servedUntil time.Duration // when the rate has covered what Serve has added
-	keysUntil   time.Duration // when the rate of one slot has covered what ServeKey has added
 }
 
 // Limit sets the number of slots and the rate of each in bytes per second. If there are fewer
@@ -90,9 +103,42 @@ func (p *SlotPool) Limit(now time.Duration, slots int, rate int64) {
 // LimitRemote sets the highest rate of a slot for ChargeRemote, while no peer has named one.
 func (p *SlotPool) LimitRemote(rate int64) { p.remote = rate }
 
+// LimitTime sets the share of the shard's time that background work may take. 0 means no limit.
+func (p *SlotPool) LimitTime(share float64) { p.share = share }
+
+// Weight says how many times the time of a step counts.
+type Weight int
+
+const (
+	// Urgent work restores lost copies or frees disk space.
+	Urgent Weight = 1
+	// Patient work lists or restores keys for a client, or compares those that a node has given away.
+	Patient Weight = 2
+	// Compressing is the work of a backup. All nodes do it at once, each step takes long, and it can wait.
+	Compressing Weight = 6
+)
+
+// NoteStep says that the shard's present step is background work. MayStep, Charge and Serve say so by themselves.
+func (p *SlotPool) NoteStep(w Weight) { p.weight = max(p.weight, w) }
+
+// EndStep ends a step of the shard, and reports whether it was background work. Only then its time counts.
+func (p *SlotPool) EndStep(now, took time.Duration) bool {
+	if p.weight == 0 {
+		return false
+	}
+	p.budget.Worked(now, took, p.share/float64(p.weight))
+	p.weight = 0
+	return true
+}
+
+// Rest returns how long work that has done a step must wait for its next one. All work rests for the steps before its own, so
+// it takes turns, and the requests of peers cannot keep it waiting for ever.
+func (p *SlotPool) Rest(now time.Duration) time.Duration { return p.budget.Rest(now) }
+
 // Unlimit removes all limits.
 func (p *SlotPool) Unlimit(now time.Duration) {
 	p.limited = false
+	p.share = 0
 	p.update(now)
 }
 
@@ -120,6 +166,9 @@ func (p *SlotPool) MayStep(now time.Duration, s *Slot) bool {
 	if s.state == held && p.isPaused(now, s) {
 		s.state = resting
 	}
+	if s.state == held {
+		p.NoteStep(Urgent)
+	}
 	return s.state == held
 }
 
@@ -135,7 +184,7 @@ func (p *SlotPool) Release(now time.Duration, s *Slot) {
 	switch s.state {
 	case held, resting:
 		s.state = unpaid
-		if s.paidAt <= now || !p.hasRate() {
+		if s.readyAt() <= now || !p.hasRate() {
 			p.free(s)
 		}
 	case offered:
@@ -161,13 +210,17 @@ func (p *SlotPool) charge(now time.Duration, s *Slot, cost int, rate int64) {
 	if !p.hasRate() {
 		return
 	}
+	p.charged += int64(cost)
 	s.paidAt = max(s.paidAt, now) + timeFor(cost, rate)
 	s.paused = s.paused || s.paidAt-now >= maxDebt
-	p.work.Add(Work{Cost: int64(cost), Paused: s.paused && rate == p.rate})
+	p.NoteStep(Urgent)
+	if rest := p.Rest(now); rest > 0 {
+		s.RestUntil(now + rest)
+	}
 }
 
 // Serve adds the cost of an answer to a peer's background work, which needs no slot here. It returns how long the peer
-// should wait before its next request, so that all answers together keep the rate of this shard's slots.
+// should wait before its next request, so that all answers together keep this shard's rate and its share of the time.
 func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 	if !p.hasRate() {
 		return 0
@@ -177,19 +230,19 @@ func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 	if pause < maxDebt {
 		pause = 0
 	}
-	p.work.Add(Work{Cost: int64(cost), Paused: pause > 0})
-	return pause
+	p.NoteStep(Urgent)
+	return max(pause, p.Rest(now))
 }
 
-// ServeKey is Serve for work that sends or reads single keys. It returns the rate of one slot, which the peer must keep, or 0
-// without a limit. It does not ask for a pause, because the peer would then send a whole window of keys at once, and
-// clients would wait behind them.
-func (p *SlotPool) ServeKey(now time.Duration, cost int) (rate int64) {
-	if !p.hasRate() {
+// RateForPeer returns the rate that a peer must keep when it sends or reads single keys, or 0 without a limit. A pause would
+// not do, because the peer would then send a whole window of keys at once, and clients would wait behind them.
+func (p *SlotPool) RateForPeer(now time.Duration) int64 {
+	switch {
+	case !p.hasRate():
 		return 0
+	case p.Rest(now) > 0:
+		return min(p.rate, cmp.Or(p.remote, p.rate))
 	}
-	p.keysUntil = min(max(p.keysUntil, now)+timeFor(cost, p.rate), now+maxDebt)
-	p.work.Add(Work{Cost: int64(cost), Paused: p.keysUntil-now >= maxDebt/2}) // a peer that waits for this rate is up to maxDebt ahead
 	return p.rate
 }
 
@@ -198,21 +251,13 @@ func timeFor(cost int, rate int64) time.Duration {
 	return time.Duration(float64(cost) / float64(rate) * float64(time.Second))
 }
 
-// BytesIn returns what one slot may move in some time, or 0 without a rate.
+// BytesIn returns what one slot may move in some time, so that steps can be larger at a high rate. It returns 0 without a
+// rate, and while clients are present, who would wait for such steps.
 func (p *SlotPool) BytesIn(d time.Duration) int {
-	if !p.hasRate() {
+	if !p.hasRate() || p.share != 0 {
 		return 0
 	}
 	return int(min(float64(p.rate)*d.Seconds(), math.MaxInt32))
-}
-
-// HasWorked reports whether TakeWork would return any work.
-func (p *SlotPool) HasWorked() bool { return p.work.Cost > 0 }
-
-// TakeWork returns the work since its last call.
-func (p *SlotPool) TakeWork() (w Work) {
-	w, p.work = p.work, Work{}
-	return w
 }
 
 // RetryAt returns when MayStep can succeed for s. It is never while s waits: then Next wakes
@@ -227,7 +272,7 @@ func (p *SlotPool) RetryAt(s *Slot) time.Duration {
 // PausedUntil returns when the pause of s for its rate ends, or never if s is not paused.
 func (p *SlotPool) PausedUntil(s *Slot) time.Duration {
 	if s.state == resting || s.state == held && s.paused && p.hasRate() {
-		return s.paidAt
+		return s.readyAt()
 	}
 	return never
 }
@@ -247,7 +292,7 @@ func (p *SlotPool) Next() time.Duration {
 		case offered:
 			return 0
 		case unpaid, resting:
-			at = min(at, s.paidAt)
+			at = min(at, s.readyAt())
 		case idle, waiting, held:
 		}
 	}
@@ -286,12 +331,15 @@ func (p *SlotPool) Demand() int {
 // WaitCount returns how often work had to wait for a slot.
 func (p *SlotPool) WaitCount() uint64 { return p.waits }
 
+// Charged returns the cost of all work that had a rate, in bytes.
+func (p *SlotPool) Charged() int64 { return p.charged }
+
 // hasRate reports whether slots have a limited rate.
 func (p *SlotPool) hasRate() bool { return p.limited && p.rate > 0 }
 
 // isPaused reports whether s pauses for its rate, and ends the pause when the cost is paid.
 func (p *SlotPool) isPaused(now time.Duration, s *Slot) bool {
-	s.paused = s.paused && p.hasRate() && s.paidAt > now
+	s.paused = s.paused && p.hasRate() && s.readyAt() > now
 	return s.paused
 }
 
@@ -310,7 +358,7 @@ func (p *SlotPool) enqueue(now time.Duration, s *Slot) {
 func (p *SlotPool) update(now time.Duration) {
 	for i := 0; i < len(p.taken); {
 		s := p.taken[i]
-		if s.state != unpaid && s.state != resting || s.paidAt > now && p.hasRate() {
+		if s.state != unpaid && s.state != resting || s.readyAt() > now && p.hasRate() {
 			i++
 			continue
 		}

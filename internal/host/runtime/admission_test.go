@@ -71,7 +71,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 			return n
 		}
 		for held() < keys/10 {
-			time.Sleep(10 * time.Millisecond)
+			foreground(t, all, 10*time.Millisecond) // the nodes know that they have clients
 		}
 		before := held()
 		took := foreground(t, all, length)

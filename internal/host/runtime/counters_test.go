@@ -89,7 +89,7 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 				t.Errorf("a put above the limit: %v", got.Code)
 			}
 		}
-		if n.Refuses(core.OpPut, core.NewKey("k"), time.Second) != core.CodeOverloaded {
+		if n.Refuses(0, core.OpPut, core.NewKey("k"), time.Second) != core.CodeOverloaded {
 			t.Error("a put above the limit would be accepted")
 		}
 		got := n.Counters()

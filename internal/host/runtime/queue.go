@@ -63,13 +63,13 @@ func newQueue() *queue {
 }
 
 // isTooLongFor reports whether so many client requests wait that a new one with this timeout must be refused.
-func (q *queue) isTooLongFor(timeout time.Duration) bool {
+func (q *queue) isTooLongFor(from core.Connection, timeout time.Duration) bool {
 	if !q.busy.Load() {
 		return false
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return !q.backlog.Accepts(q.waiting.clients, timeout)
+	return !q.backlog.Accepts(from, q.waiting.clients, timeout)
 }
 
 // addRequest adds a client's request. It returns false if too many wait, or if the node stops.

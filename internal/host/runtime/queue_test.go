@@ -101,13 +101,13 @@ func TestQueuesAreBounded(t *testing.T) {
 	if l.queue.addRequest(&core.Request{}) {
 		t.Error("more client requests wait than maxClients")
 	}
-	if !l.queue.isTooLongFor(time.Minute) {
+	if !l.queue.isTooLongFor(0, time.Minute) {
 		t.Error("the queue does not show that it is full")
 	}
 	for l.queue.length().clients > 0 {
 		l.drain(new(outbound))
 	}
-	if l.queue.isTooLongFor(time.Minute) {
+	if l.queue.isTooLongFor(0, time.Minute) {
 		t.Error("the queue is empty and still shows that it is full")
 	}
 	l.fill(t, 10, maxPeers, 3*maxPeers)

@@ -20,7 +20,7 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 		r.refuseRequest(q, core.CodeTimeout)
 		return
 	}
-	shard, code := r.shardOf(q.Op, q.Position(), timeout)
+	shard, code := r.shardOf(q.Connection, q.Op, q.Position(), timeout)
 	switch {
 	case code != core.CodeOK:
 		r.refuseRequest(q, code)
@@ -46,8 +46,8 @@ func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
 
 // Refuses returns the error code with which a request for this key and with this timeout would be refused now, and
 // counts the refusal. It returns CodeOK if the request would be accepted.
-func (r *Runtime) Refuses(op core.Op, key core.Key, timeout time.Duration) core.Code {
-	_, code := r.shardOf(op, key.Position(), timeout)
+func (r *Runtime) Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) core.Code {
+	_, code := r.shardOf(from, op, key.Position(), timeout)
 	if code != core.CodeOK {
 		r.refused.count(op, code)
 	}
@@ -56,7 +56,7 @@ func (r *Runtime) Refuses(op core.Op, key core.Key, timeout time.Duration) core.
 
 // shardOf returns the shard of a position and CodeOK, or the reason why it does not accept a client's
 // request. Requests for guarded keys do not wait behind the backlog of the others.
-func (r *Runtime) shardOf(op core.Op, at ring.Position, timeout time.Duration) (*loop, core.Code) {
+func (r *Runtime) shardOf(from core.Connection, op core.Op, at ring.Position, timeout time.Duration) (*loop, core.Code) {
 	l := r.view.Load().ReadLayout()
 	switch {
 	case r.draining.Load():
@@ -65,7 +65,7 @@ func (r *Runtime) shardOf(op core.Op, at ring.Position, timeout time.Duration) (
 		return nil, core.CodeNotReady
 	}
 	shard := r.shards[int(l.At(at))%len(r.shards)]
-	if shard.queue.isTooLongFor(timeout) && !op.IsGuarded() {
+	if shard.queue.isTooLongFor(from, timeout) && !op.IsGuarded() {
 		return nil, core.CodeOverloaded
 	}
 	return shard, core.CodeOK

@@ -175,7 +175,7 @@ func background() []Setting {
 	slots, thresholds := admission.DefaultLimits(), space.DefaultThresholds()
 	return []Setting{
 		setting("Admission.Enabled", "admission-enabled", true, nil,
-			"reduce background work while client requests are slow"),
+			"slow down background work and pipelines beside other clients"),
 		setting("Admission.LatencyThreshold", "admission-latency-threshold", slots.Target, between(time.Millisecond, time.Minute),
 			"p99 latency of requests above which background work is reduced, %s"),
 		setting("Admission.MinSlots", "admission-min-slots", slots.MinSlots, atLeast(1),
@@ -184,8 +184,10 @@ func background() []Setting {
 			"highest number of background slots, %s"),
 		setting("Admission.Window", "admission-window", slots.Window, between(admission.MinSamples, 100_000),
 			"number of latest requests for the p99 latency, %s"),
-		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("the latency of requests sets the rate", atLeast(int64(MinSlotBytes))),
+		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("no limit", atLeast(int64(MinSlotBytes))),
 			"limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an equal share, which must be %s"),
+		setting("Admission.TimeShare", "admission-time-share", slots.TimeShare, orZero("the default", between(0.01, 1.0)),
+			"share of its time for which each shard and each compaction may do background work beside clients, %s"),
 
 		setting("Room.Enabled", "room-enabled", true, nil,
 			"measure the free space of the disk or memory, and refuse writes if it is full"),

@@ -25,7 +25,9 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, requestTimeout time.
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
 func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
-	request := top.Begin(cmp.Or(top.SenderOf(ctx), b.library), q)
+	sender := cmp.Or(top.SenderOf(ctx), b.library)
+	q.Connection = sender.Connection()
+	request := top.Begin(sender, q)
 	began := time.Now()
 	result := b.increments.Do(ctx, q, timeout)
 	result.Measured.Took = time.Since(began) // the runtime has not measured it if the caller has given up

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -51,6 +52,9 @@ func (p *Parts) preview(st *core.ClusterStatus, c *core.Change) (nodestatus.Plan
 		return nodestatus.Plan{}, reply
 	}
 	rates := nodestatus.Rates{Partition: p.partitionBytes(st), Second: st.Background.BytesPerSecond}
+	if st.Background.Limited && rates.Second == 0 { // only its time is limited
+		rates.Second = admission.UsualRate
+	}
 	if next == st.Layouts.Live[0] {
 		rates.Partition = 0 // the change is cancelled, and the owners before it still have everything
 	}

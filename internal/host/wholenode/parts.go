@@ -179,6 +179,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
+	o.TimeShare = r.EngineWork.TimeShare
 	o.Discard, o.OnKept = s.discard, p.noteKept
 	o.MayLog, o.OnLog = s.hasEndedUpgrade, func(l storage.Log) { r.Log = l }
 	return o
@@ -237,7 +238,8 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
 		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, SetAside: s.SetAside, Watches: p.watches, Uncounted: p.Runtime,
-		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+		Compressed: p.Runtime.Compressed,
+		Others:     s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,

@@ -107,6 +107,7 @@ func (a *AntiEntropy) serveBucket(now core.Now, e *core.Envelope, m *core.Bucket
 	keys, more, bytes := listSpans(a.local, p, spans, m.After, out)
 	answer := &core.BucketReply{Keys: keys, More: more}
 	if a.mayRemove(e) { // it asks for all its keys, as fast as it may
+		a.pool.NoteStep(admission.Patient)
 		answer.Pause = a.pool.Serve(now.Mono, bytes+admission.ItemCost*len(keys))
 	}
 	return answer

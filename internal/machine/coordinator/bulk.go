@@ -118,6 +118,7 @@ func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out 
 		return
 	}
 	s.used = true
+	c.bulk.pool.NoteStep(admission.Patient)
 	r.Request, r.began = q, now.Mono
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
 	r.rule.Sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
@@ -138,6 +139,7 @@ func (r *request) endBulk(now core.Now, s *bulkSlot, result core.Result, cost in
 	invariant.Check(s.used, "a running bulk request has a slot")
 	c.counters.Requests[r.Op][result.Code]++
 	out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
+	c.bulk.pool.NoteStep(admission.Patient)
 	c.bulk.pool.Charge(now.Mono, &s.Slot, cost)
 	c.bulk.pool.Release(now.Mono, &s.Slot)
 	s.used = false

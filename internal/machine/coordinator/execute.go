@@ -222,6 +222,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 	c.counters.Executed++
 	c.arrivals.running++
 	r.from, r.execution, r.standsIn = e, key, standsIn
+	r.traffic = e.Traffic
 	r.run(now, then(route), out)
 	return 0
 }

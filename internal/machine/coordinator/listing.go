@@ -114,6 +114,9 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	if !ok {
 		return then(wait)
 	}
+	if l.slot != nil && reply.Pause > 0 {
+		l.slot.RestUntil(now.Mono + min(reply.Pause, admission.MaxPause))
+	}
 	valid, page := false, &reply.Page
 	switch root, built := r.c.local.Content(r.partition); {
 	case !reply.Same:

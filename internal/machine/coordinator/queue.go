@@ -55,7 +55,7 @@ func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 // write was computed when it arrived.
 func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
-	case c.limiter.MayBegin(now.Mono):
+	case c.limiter.MayBegin(now.Mono, q.Connection):
 		c.admit(now, q, out)
 	case c.checkReady(now, q, out):
 		if code := c.limiter.Add(now.Mono, q); code != core.CodeOK {
@@ -77,7 +77,10 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 		return
 	}
 	if r.limited = q.Op != core.OpWatch; r.limited {
-		c.limiter.Began()
+		traffic := c.limiter.Began(now.Mono, q.Connection)
+		if !q.Background && q.Op != core.OpRestore {
+			r.traffic = traffic
+		}
 	}
 	r.run(now, then(route), out)
 }
@@ -225,7 +228,7 @@ func (c *Coordinator) refuseExpired(q *core.Request, code core.Code, out *core.O
 
 // allWaiting returns the lists of the requests that have not begun.
 func (c *Coordinator) allWaiting() [6][]*core.Request {
-	return [...][]*core.Request{c.limiter.Waiting(), c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
+	return [...][]*core.Request{c.limiter.AllWaiting(), c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
 }
 
 // Abandon answers all clients that wait, since the node stops.
@@ -255,4 +258,7 @@ func (c *Coordinator) HasClients() bool {
 func (c *Coordinator) Backlog(now core.Now) admission.Backlog { return c.limiter.Backlog(now.Mono) }
 
 // Waiting returns the number of requests that wait for the limiter.
-func (c *Coordinator) Waiting() int { return len(c.limiter.Waiting()) }
+func (c *Coordinator) Waiting() int { return c.limiter.Waiting() }
+
+// UseWindows applies core.Budget.Windows.
+func (c *Coordinator) UseWindows(yes bool) { c.limiter.UseWindows(yes) }

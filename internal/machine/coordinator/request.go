@@ -59,6 +59,8 @@ type request struct {
 	refusals refusals
 	// quorumPage is nil unless the request lists rows for a strict watch.
 	quorumPage *quorumPage
+	// traffic tells the peers for whom they work.
+	traffic core.Traffic
 }
 
 // ownPart is this node's part in a request. It is Asked once the replica was read or written, and Done once that is durable.
@@ -84,6 +86,7 @@ type refusals struct {
 func (r *request) reset(c *Coordinator, id core.ReqID) {
 	*r = request{c: c, id: id, calls: calls{c: c, peers: r.calls.peers[:0]}, forwards: forwards{executors: r.forwards.executors[:0]}}
 	r.own.Node = c.shard.Self
+	r.traffic = core.TrafficBackground // unless a client is admitted, here or at the sender of a forward
 }
 
 func (r *request) isRunning() bool { return r.task != nil }
@@ -217,7 +220,10 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 		c.steps.running--
 	}
 	if r.limited {
-		c.limiter.Finished(now.Mono-r.began, r.target())
+		traffic := c.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target())
+		if r.traffic != core.TrafficBackground {
+			c.served.Add(traffic)
+		}
 	}
 	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {

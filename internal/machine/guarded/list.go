@@ -27,6 +27,12 @@ func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
 	l := &listing{request: q}
 	l.m, l.onAnswer, l.partition = m, l.settle, m.view.ReadLayout().At(q.Position())
 	m.clients++
+	if rest := m.pool.Rest(now.Mono); rest > 0 {
+		// Background work has used its share of the time. A client asks for many pages at once, which must not begin together.
+		m.start(l)
+		m.wakeAt(&l.ticket, min(now.Mono+rest+time.Duration(m.rng.Int64N(int64(rest))), q.Deadline))
+		return
+	}
 	l.scan(now, out)
 }
 

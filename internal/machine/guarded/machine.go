@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -29,6 +30,8 @@ type Config struct {
 	CompareInterval time.Duration
 	// MaxRunning limits the requests of clients that run at a time, so that tests can make them wait. 0 means the default.
 	MaxRunning int
+	// Served gets the traffic of the requests that end. It may be nil.
+	Served *core.Served
 }
 
 // Space limits what a node stores. Package replica implements it.
@@ -93,6 +96,7 @@ type Machine struct {
 
 // New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
 func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Machine {
+	c.Served = cmp.Or(c.Served, new(core.Served))
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
@@ -282,7 +286,7 @@ func (m *Machine) Count(to *core.Counters) {
 
 // Abandon answers all waiting clients, because the node stops.
 func (m *Machine) Abandon(out *core.Out) {
-	for _, r := range m.limiter.Waiting() {
+	for _, r := range m.limiter.AllWaiting() {
 		r.answer(core.CodeStopped, nil, out)
 	}
 	for _, req := range slices.Sorted(maps.Keys(m.tasks)) {
@@ -351,8 +355,14 @@ func (m *Machine) clockCode(now core.Now) core.Code {
 }
 
 func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
+	m.sendFor(core.TrafficBackground, req, to, p, deadline, message, out)
+}
+
+// sendFor is send for a client's request.
+func (m *Machine) sendFor(t core.Traffic, req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
 	e := m.sender.Envelope(to, p, req, deadline, message)
 	e.Voted = m.numberFor(to, false)
+	e.Traffic = t
 	out.Sends = append(out.Sends, e)
 }
 

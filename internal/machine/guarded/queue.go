@@ -26,7 +26,7 @@ func (r *request) admit(now core.Now, out *core.Out) {
 	// An attempt that holds or reserves keys must not wait for the running requests, because they may wait for it.
 	step := r.Guarded.Step
 	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0)
-	if blocksOthers || r.m.limiter.MayBegin(now.Mono) {
+	if blocksOthers || r.m.limiter.MayBegin(now.Mono, r.Connection) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
 		r.m.refused++
@@ -42,7 +42,10 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	}
 	r.began = now.Mono
 	r.Timing.Charge(now.Mono, core.CauseQueue)
-	r.m.limiter.Began()
+	r.traffic = r.m.limiter.Began(now.Mono, r.Connection)
+	if r.Background {
+		r.traffic = core.TrafficBackground
+	}
 	r.m.start(r)
 	r.askNext(now, out)
 }
@@ -81,4 +84,7 @@ func (m *Machine) longestTrip(p ring.Partition) (trip time.Duration) {
 }
 
 // Waiting returns the number of requests that wait for the limiter.
-func (m *Machine) Waiting() int { return len(m.limiter.Waiting()) }
+func (m *Machine) Waiting() int { return m.limiter.Waiting() }
+
+// UseWindows applies core.Budget.Windows.
+func (m *Machine) UseWindows(yes bool) { m.limiter.UseWindows(yes) }

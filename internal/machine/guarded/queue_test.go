@@ -43,7 +43,7 @@ func TestWaitingWriteEnds(t *testing.T) {
 			c := newCluster(t, "abc")
 			a := c.nodes["a"]
 			a.limiter = newLimiter(Config{MaxRunning: 1})
-			a.limiter.Began()
+			a.limiter.Began(0, 0)
 			r := c.submit("a", &core.Request{
 				Op: core.OpGuardedWrite, Guarded: &core.Guarded{Write: core.GuardedWrite{Value: value("v")}}, BeginBy: c.Now + tt.beginWithin,
 			})

@@ -60,6 +60,8 @@ type request struct {
 	// it would go on to newer writes. failed says that the request waits only for this.
 	unanswered []sentWrite
 	failed     bool
+
+	traffic core.Traffic // set when it begins
 }
 
 // sentWrite is a write that a node may begin until a time of this node's Mono.
@@ -195,7 +197,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}
-	m.send(r.id, c.node, r.partition, r.Deadline, message, out)
+	m.sendFor(r.traffic, r.id, c.node, r.partition, r.Deadline, message, out)
 	m.wakeAt(&r.ticket, min(due, r.Deadline))
 }
 
@@ -378,7 +380,10 @@ func (r *request) wake(now core.Now, out *core.Out) {
 // end ends a request that has begun, and answers the client. value is nil if there is no result.
 func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, out *core.Out) {
 	invariant.Check(r.id != 0, "a request ends once")
-	r.m.limiter.Finished(now.Mono-r.began, r.target())
+	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target())
+	if !r.Background {
+		r.m.config.Served.Add(traffic)
+	}
 	r.m.end(&r.ticket)
 	r.answer(code, value, out)
 }

@@ -113,6 +113,7 @@ func (q *pusher) fillWindow(now core.Now, out *core.Out) {
 	case !q.pool.MayStep(now.Mono, &q.slot):
 		return
 	}
+	q.pool.NoteStep(admission.Patient) // the owners usually have these keys
 	first, last := q.view.ReadLayout().Range(partition)
 	items, done, batch := q.local.CachedChunk(first, last, q.scan.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
 	if batch != 0 { // a key is pushed only when it is durable here

@@ -105,7 +105,7 @@ func (c *Control) Tick(now core.Now, out *core.Out) {
 
 // Next returns when Tick is due, and false if it is not needed.
 func (c *Control) Next() (mono time.Duration, ok bool) {
-	at := min(c.background.limiter.Next(), c.shutdownDue())
+	at := min(c.background.next(), c.shutdownDue())
 	if due, ok := c.Machine.Next(); ok {
 		at = min(at, due)
 	}

@@ -23,7 +23,7 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 	if m.UsesRowIndex() && !s.replica.HasRowIndex(e.Partition) {
 		s.reply(now, e, &core.Refused{Why: core.RefusedNoRows}, 0, out)
 	} else if out.Failed == nil {
-		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)
+		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled, Pause: s.load.pool.Rest(now.Mono)}, batch, out)
 	}
 }
 

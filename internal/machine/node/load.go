@@ -1,11 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // loadInterval is the minimum time between two load reports of a shard. Control adjusts the slots a few
@@ -16,33 +16,73 @@ const loadInterval = 100 * time.Millisecond
 type load struct {
 	shard      int
 	pool       admission.SlotPool
+	served     core.Served     // since lastReport
 	lastReport core.LoadReport // the latest report to Control, without latencies
 	reportedAt time.Duration   // Mono, of lastReport
 }
 
-// limit applies the budget of a view.
-func (l *load) limit(now core.Now, v *core.View) {
-	if b := v.Budget; b != nil {
-		l.pool.Limit(now.Mono, b.SlotsOf(l.shard), b.BytesPerSlot)
-		l.pool.LimitRemote(b.RemoteBytes)
-	} else {
-		l.pool.Unlimit(now.Mono)
+// applyBudget applies the budget of a view. nil means no limits.
+func (s *Shard) applyBudget(now core.Now, b *core.Budget) {
+	windows := b != nil && b.Windows
+	s.coordinator.UseWindows(windows)
+	s.guarded.UseWindows(windows)
+
+	pool := &s.load.pool
+	if b == nil {
+		pool.Unlimit(now.Mono)
+		return
+	}
+	pool.Limit(now.Mono, b.SlotsOf(s.load.shard), b.BytesPerSlot)
+	pool.LimitRemote(b.RemoteBytes)
+	pool.LimitTime(b.TimeShare)
+}
+
+// StepTook tells the shard how long its latest call has taken, which has ended at a Mono. The shard cannot measure that, and
+// needs it to keep background work within its share of the time.
+// It reports whether the call was background work.
+func (s *Shard) StepTook(ended, took time.Duration) bool { return s.load.pool.EndStep(ended, took) }
+
+// WorkedOutside is StepTook for background work that was done for the shard outside of its calls.
+func (s *Shard) WorkedOutside(ended, took time.Duration, w admission.Weight) {
+	s.load.pool.NoteStep(w)
+	s.load.pool.EndStep(ended, took)
+}
+
+// noteMessage notes whether a peer's message is background work, or is for a client.
+func (l *load) noteMessage(e *core.Envelope) {
+	if from := e.Req.Machine(); from == core.MachineHandoff || from == core.MachineAntiEntropy || from == core.MachineRemoval {
+		l.pool.NoteStep(admission.Urgent)
+		return
+	}
+	switch m := e.Msg.(type) {
+	case *core.Read, *core.Apply, *core.Forward, *core.Propose:
+		l.served.Add(e.Traffic)
+	case *core.Scan, *core.Scanned:
+		l.pool.NoteStep(admission.Urgent) // copies of guarded keys use them too
+	case *core.Slice:
+		l.pool.NoteStep(admission.Patient)
+	case *core.List:
+		if m.Rows == nil {
+			l.pool.NoteStep(admission.Patient)
+		} else {
+			l.served.Add(e.Traffic)
+		}
 	}
 }
 
-// rateFor counts a set that a peer's background work reads or writes here, and returns the rate that this work may have. It
-// returns 0 for the requests of clients.
-func (l *load) rateFor(now core.Now, req core.ReqID, set version.Siblings) int64 {
+// rateFor returns the rate at which a peer's background work may read or write single keys here. It returns 0 for the requests
+// of clients.
+func (l *load) rateFor(now core.Now, req core.ReqID) int64 {
 	if from := req.Machine(); from != core.MachineHandoff && from != core.MachineAntiEntropy {
 		return 0
 	}
-	return l.pool.ServeKey(now.Mono, admission.MessageCost+set.Size())
+	return l.pool.RateForPeer(now.Mono)
 }
 
 // loadChanged reports whether there is something to report to Control.
 func (s *Shard) loadChanged() bool {
 	l := &s.load
-	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || l.pool.HasWorked() || s.coordinator.Answered()
+	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || l.served.Any || s.coordinator.Answered()
 }
 
 // reportLoad sends a load report to Control, if something has changed and loadInterval has passed.
@@ -54,8 +94,9 @@ func (s *Shard) reportLoad(now core.Now, out *core.Out) {
 	l.reportedAt = now.Mono
 	l.lastReport = core.LoadReport{Shard: l.shard, Held: l.pool.InUse(), Wanted: l.pool.Demand(), Waits: l.pool.WaitCount()}
 	r := l.lastReport
-	work := l.pool.TakeWork()
-	r.Latencies, r.Cost, r.Paused = s.coordinator.TakeLatencies(), work.Cost, work.Paused
+	r.Latencies = s.coordinator.TakeLatencies()
+	r.Served = l.served
+	l.served = core.Served{}
 	out.Loads = append(out.Loads, r)
 }
 
@@ -76,6 +117,8 @@ type background struct {
 	budget  *core.Budget      // nil: no limit
 	changed bool              // the budget has changed since the latest view
 	shrunk  uint64            // how often the number of slots was reduced
+
+	clients, quietClients admission.Presence
 }
 
 func newBackground(o *Options) background {
@@ -86,20 +129,26 @@ func newBackground(o *Options) background {
 	b.limiter = admission.NewSlotLimiter(b.limits)
 	if o.Admit {
 		b.budget = new(core.Budget)
-		b.divide()
+		b.divide(0)
 	}
 	return b
 }
 
 // report handles a load report of a shard or of the storage engine.
 func (b *background) report(now core.Now, r core.LoadReport) {
-	b.limiter.Add(now.Mono, r.Latencies, admission.Work{Cost: r.Cost, Paused: r.Paused})
+	b.limiter.Add(now.Mono, r.Latencies)
+	if r.Served.Any {
+		b.clients.Note(now.Mono)
+	}
+	if r.Served.Quiet {
+		b.quietClients.Note(now.Mono)
+	}
 	r.Latencies = nil
 	b.loads[r.Shard] = r
 	b.tick(now)
 }
 
-// tick adjusts the number of slots and their rate.
+// tick adjusts the budget.
 func (b *background) tick(now core.Now) {
 	if b.budget == nil {
 		return
@@ -108,13 +157,25 @@ func (b *background) tick(now core.Now) {
 	if b.limiter.Adjust(now.Mono) && b.limiter.Slots() < before {
 		b.shrunk++
 	}
-	b.divide()
+	b.divide(now.Mono)
+}
+
+// next returns when tick is due.
+func (b *background) next() time.Duration {
+	at := b.limiter.Next()
+	if b.budget != nil && b.budget.TimeShare != 0 {
+		at = min(at, b.clients.Until())
+	}
+	if b.budget != nil && b.budget.Windows {
+		at = min(at, b.quietClients.Until())
+	}
+	return at
 }
 
 // divide computes the budget. Each shard gets at least one slot. If there are fewer slots than shards,
 // the slots have a lower rate. While the storage engine has work, it gets half of the rate, because a
 // store that merges too slowly fills its disk.
-func (b *background) divide() {
+func (b *background) divide(now time.Duration) {
 	shards := len(b.loads) - 1
 	rate := b.limiter.BytesPerSecond()
 	budget := core.Budget{Shards: shards, Slots: max(b.limiter.Slots(), shards), RemoteBytes: b.limiter.RemoteBytesPerSlot(), EngineBytes: rate / 2}
@@ -122,6 +183,10 @@ func (b *background) divide() {
 		rate -= budget.EngineBytes
 	}
 	budget.BytesPerSlot = rate / int64(budget.Slots)
+	if now < b.clients.Until() {
+		budget.TimeShare = cmp.Or(b.limits.TimeShare, admission.DefaultTimeShare)
+	}
+	budget.Windows = now < b.quietClients.Until()
 	if budget != *b.budget {
 		b.budget, b.changed = &budget, true
 	}
@@ -139,7 +204,9 @@ func (b *background) status() core.Background {
 		s.Waits += l.Waits
 	}
 	if s.Limited {
-		s.BytesPerSecond = b.limiter.BytesPerSecond()
+		if rate := b.limiter.BytesPerSecond(); rate != admission.TopRate {
+			s.BytesPerSecond = rate
+		}
 		s.Held = min(s.Held, s.Slots) // shards that share a slot report one each
 	}
 	return s

@@ -1,11 +1,13 @@
 package node_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -37,8 +39,9 @@ func reportLatency(c *node.Control, at, latency time.Duration, requests int) {
 
 func TestSlowRequestsTakeSlotsAway(t *testing.T) {
 	const slot = 32 << 20 / 10 // bytes per second
+	const top = admission.TopRate
 	c, v := newServingControl(t, func(*node.Options) {})
-	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: slot, RemoteBytes: slot, EngineBytes: 16 << 20}); *v.Budget != want {
+	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: top / 10, RemoteBytes: slot, EngineBytes: top / 2}); *v.Budget != want {
 		t.Fatalf("budget %+v; want %+v", *v.Budget, want)
 	}
 	reportLatency(c, time.Second, 200*time.Millisecond, 50)
@@ -59,7 +62,10 @@ func TestSlowRequestsTakeSlotsAway(t *testing.T) {
 // storage engine get the whole rate.
 func TestShardsShareTheRate(t *testing.T) {
 	for _, shards := range []int{1, 2, 3, 4, 7, 16, 64} {
-		c, v := newServingControl(t, func(o *node.Options) { o.Shards = shards })
+		c, v := newServingControl(t, func(o *node.Options) {
+			o.Shards = shards
+			o.Admission.BytesPerSecond = 32 << 20
+		})
 		for _, engineSlots := range []int{0, 1, 0} {
 			c.Load(core.Now{}, core.LoadReport{Shard: shards, Held: engineSlots, Wanted: engineSlots})
 			for i := range 6 {
@@ -108,7 +114,7 @@ func TestAdmissionLimits(t *testing.T) {
 		t.Errorf("%d slots with latencies below the target; want 10", got)
 	}
 	_, v := newServingControl(t, func(o *node.Options) { o.Admission.MaxSlots = 4 })
-	if v.Budget.Slots != 4 || v.Budget.BytesPerSlot != 32<<20/4 {
+	if v.Budget.Slots != 4 || v.Budget.BytesPerSlot != admission.TopRate/4 {
 		t.Errorf("budget %+v; want 4 slots that share the whole rate", *v.Budget)
 	}
 	c, _ = newServingControl(t, func(o *node.Options) { o.Admission.MinSlots = 3 })
@@ -252,6 +258,36 @@ func TestAnswersNameTheRate(t *testing.T) {
 			if got := core.RateOf(slices.Concat(out.Sends, out.SendsHeld)[0].Msg); got != want {
 				t.Errorf("%T of machine %v gets the rate %d; want %d", m, from, got, want)
 			}
+		}
+	}
+}
+
+func TestBudgetFollowsTheClients(t *testing.T) {
+	for name, tt := range map[string]struct {
+		served  core.Served
+		every   time.Duration
+		share   float64
+		windows bool
+	}{
+		"quiet connections": {core.Served{Any: true, Quiet: true}, 100 * time.Millisecond, 0.3, true},
+		"only a pipeline":   {core.Served{Any: true}, 100 * time.Millisecond, 0.3, false},
+		"a health check":    {core.Served{Any: true, Quiet: true}, time.Second, 0, false},
+	} {
+		c, v := newServingControl(t, func(o *node.Options) { o.Admission.TimeShare = 0.3 })
+		var now core.Now
+		for range 20 {
+			now.Mono += tt.every
+			c.Load(now, core.LoadReport{Served: tt.served})
+		}
+		v = cmp.Or(c.View(), v)
+		if v.Budget.TimeShare != tt.share || v.Budget.Windows != tt.windows {
+			t.Errorf("%s: the budget is %+v", name, *v.Budget)
+		}
+
+		now.Mono += 2 * time.Second
+		c.Tick(now, new(core.Out))
+		if b := cmp.Or(c.View(), v).Budget; b.TimeShare != 0 || b.Windows {
+			t.Errorf("%s: after the clients have left, the budget is %+v", name, *b)
 		}
 	}
 }

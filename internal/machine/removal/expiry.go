@@ -35,8 +35,7 @@ const (
 	dropKeys  = 32
 	dropBytes = 64 << 10
 
-	// After catchUpAfter, a step with credit has catchUpFactor times the size. It then drops more keys than a drain can write.
-	catchUpAfter  = 5 * time.Second
+	// A step with credit that must catch up has catchUpFactor times the size. It then drops more keys than a drain can write.
 	catchUpFactor = 16
 
 	// dropSpan is the span of time whose values are dropped together, so that one read of the index finds many of them.
@@ -124,7 +123,8 @@ func (x *Expiry) releaseIfIdle(now core.Now) {
 // drop drops the next values that have expired until a time.
 func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
 	late := min(time.Duration(until-x.records.NextExpiry()), dropOverdue)
-	if x.budget.onCredit && late >= catchUpAfter {
+	if x.budget.onCredit && (late >= behindAfter || x.records.IsNearlyFull()) {
+		// Requests notice so large a step, but the disk space is more important.
 		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
 	}
 	cost, rowsDone := 0, true

@@ -40,7 +40,7 @@ func TestRemovalScales(t *testing.T) {
 		}
 		c.run(removalTime)
 		for _, m := range c.members {
-			cost += m.budget.pool.TakeWork().Cost
+			cost += m.budget.pool.Charged()
 			if m.store.Len() > 0 {
 				t.Fatalf("%d nodes: %s has %d records left", nodes, m.id, m.store.Len())
 			}

@@ -10,6 +10,12 @@ type Budget struct {
 	BytesPerSlot int64 // bytes a second that the work in one slot may move
 	RemoteBytes  int64 // the same at most, for work that makes peers write
 	EngineBytes  int64 // bytes a second that the storage engine's background work may move
+
+	// TimeShare is the share of its time for which each worker may do background work. It is 0, which means no limit, while no
+	// clients are present.
+	TimeShare float64
+	// Windows is set while quiet connections are present. Busy ones then run only as many requests as do not slow those down.
+	Windows bool
 }
 
 // SlotsOf returns the number of slots of a shard. The slots are divided evenly.
@@ -27,8 +33,7 @@ type LoadReport struct {
 	// Held is the number of slots in use, and Wanted the number that there is work for.
 	Held, Wanted int
 	Waits        uint64 // times that work had to wait for a slot, since the start of the process
-	Cost         int64  // of the work since the previous report, in bytes
-	Paused       bool   // this work has waited for its rate
+	Served       Served // since the previous report
 	// Latencies are those of the latest requests that have ended since the previous report,
 	// both from clients and from nodes that coordinate a client's request. The slice is
 	// immutable.
@@ -41,7 +46,7 @@ type Background struct {
 	// Slots is the current number of slots, and MaxSlots its upper limit. Held and Wanted are
 	// the sums of the latest reports of the shards.
 	Slots, MaxSlots, Held, Wanted int
-	BytesPerSecond                int64         // limit of all current slots together
+	BytesPerSecond                int64         // limit of all current slots together; 0: none
 	Target                        time.Duration // the highest P99 at which the number of slots does not shrink
 	// P99 is that of the latest requests; 0: there are too few.
 	P99    time.Duration

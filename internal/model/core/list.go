@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -83,7 +84,8 @@ type (
 	// both hash trees are equal. Then there is no Page.
 	Listed struct {
 		Same     bool
-		Unfilled bool // as in ReadReply
+		Unfilled bool          // as in ReadReply
+		Pause    time.Duration // as in PullReply
 		Page
 	}
 )

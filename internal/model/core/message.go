@@ -42,6 +42,8 @@ type Envelope struct {
 	Deadline time.Duration
 	// Voted is the VoteClock.Number that is durable at the sender of a message about guarded keys; 0: none.
 	Voted uint64
+	// Traffic says for whom a coordinator or a Propose asks. In other messages it means nothing.
+	Traffic Traffic
 	// CanWait lets the transport wait a moment for more envelopes to the same node. It is not sent.
 	CanWait bool
 	// Trace is the position in the trace of a traced request, otherwise nil. Replies have none.

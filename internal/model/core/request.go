@@ -40,7 +40,8 @@ type Request struct {
 	Context    version.Clock
 	HasContext bool
 	Options    Options
-	Background bool          // it is part of a restore, so its latency does not slow background work down
+	Background bool          // it is part of a backup or restore, so it does not slow background work down
+	Connection Connection    // that has sent it
 	Arrived    time.Duration // Mono; when the shell received it, for metrics
 	Deadline   time.Duration // Mono; at most id.MaxMessageAge away
 	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
@@ -48,6 +49,9 @@ type Request struct {
 	Client     Client        // nil if the client cannot leave before the reply
 	Timing     Timing        // where its time has gone; nobody changes it after the reply
 }
+
+// From returns the connection that has sent the request.
+func (q *Request) From() Connection { return q.Connection }
 
 // Position returns the request's position on the ring.
 func (q *Request) Position() ring.Position {

@@ -120,7 +120,9 @@ func (c *cluster) count(op core.Op) int {
 	return c.asked[op]
 }
 
-func (c *cluster) Refuses(core.Op, core.Key, time.Duration) core.Code { return core.CodeOK }
+func (c *cluster) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+	return core.CodeOK
+}
 
 func (c *cluster) Status() core.ClusterStatus { return c.status }
 

@@ -74,7 +74,7 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.R
 			continue
 		}
 		all.Go(func() {
-			q := &core.Request{Op: core.OpGet, Key: records[i].Key, Options: core.Options{Typed: true}}
+			q := &core.Request{Op: core.OpGet, Key: records[i].Key, Background: true, Options: core.Options{Typed: true}}
 			results[i] = r.backend.Do(ctx, q, r.limits.DefaultTimeout(q))
 			records[i] = backup.RecordOf(q.Key, results[i].Set, time.Now().UnixNano())
 		})

@@ -50,7 +50,7 @@ type fake struct {
 	uses     uses
 }
 
-func (f *fake) Refuses(_ core.Op, key core.Key, _ time.Duration) core.Code {
+func (f *fake) Refuses(_ core.Connection, _ core.Op, key core.Key, _ time.Duration) core.Code {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.full[key.String()] {

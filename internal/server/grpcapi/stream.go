@@ -284,7 +284,8 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	}
 	code := core.CodeOK
 	if err == nil {
-		code = t.service.Backend.Refuses(q.Op, q.Key, timeout)
+		q.Connection = t.client.Connection()
+		code = t.service.Backend.Refuses(q.Connection, q.Op, q.Key, timeout)
 	}
 	if code == core.CodeOverloaded {
 		t.reject(r.Id, q.Op)

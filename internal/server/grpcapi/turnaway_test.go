@@ -115,7 +115,7 @@ type rejecting struct {
 	early bool
 }
 
-func (f *rejecting) Refuses(core.Op, core.Key, time.Duration) core.Code {
+func (f *rejecting) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
 	if f.early {
 		return core.CodeOverloaded
 	}

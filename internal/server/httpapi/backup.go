@@ -77,7 +77,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 			}
 			w.Header().Set(backup.PartialHeader, "true")
 		}
-		frame := s.codec.AppendBlock(nil, block)
+		frame := s.compress(block)
 		if blocks == 0 {
 			w.Header()["Content-Type"] = s.anything
 			s.writeHeader(w, http.StatusOK)
@@ -200,4 +200,14 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block
 		return nil, rules.Invalidf("%d bytes follow the block in the body; send one block", in.Len())
 	}
 	return block, nil
+}
+
+// compress returns the frame of a block.
+func (s *Server) compress(block *backup.Block) []byte {
+	began := time.Now()
+	frame := s.codec.AppendBlock(nil, block)
+	if s.Compressed != nil {
+		s.Compressed(block.Partition, time.Since(began))
+	}
+	return frame
 }

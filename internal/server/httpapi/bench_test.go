@@ -17,7 +17,9 @@ func (b instant) Do(context.Context, *core.Request, time.Duration) core.Result {
 
 func (instant) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (instant) Refuses(core.Op, core.Key, time.Duration) core.Code { return core.CodeOK }
+func (instant) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+	return core.CodeOK
+}
 
 // sink is a response that drops the body.
 type sink struct {

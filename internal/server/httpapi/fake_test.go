@@ -27,7 +27,7 @@ type fake struct {
 	refuses core.Code // the result of Refuses; 0 means CodeOK
 }
 
-func (f *fake) Refuses(core.Op, core.Key, time.Duration) core.Code {
+func (f *fake) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
 	return cmp.Or(f.refuses, core.CodeOK)
 }
 

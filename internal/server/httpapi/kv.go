@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // keyRequest is a parsed request for a key.
@@ -70,7 +71,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest) (body []byte, release func(), ok bool) {
 	q := &c.Request
 	timeout := cmp.Or(c.timeout, s.Limits.Timeout+id.TransferTime(int(r.ContentLength)))
-	if code := s.Backend.Refuses(q.Op, q.Key, timeout); code != core.CodeOK {
+	if code := s.Backend.Refuses(top.SenderOf(r.Context()).Connection(), q.Op, q.Key, timeout); code != core.CodeOK {
 		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
 		return nil, nil, false
 	}

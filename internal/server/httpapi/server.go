@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/console"
@@ -43,6 +44,8 @@ type Options struct {
 	Limits  rules.Limits
 	// Uncounted executes the requests that dynamo top leaves out. nil means Backend.
 	Uncounted rules.Backend
+	// Compressed, if not nil, gets the time that each block of a backup has taken, so that the node can slow the backup down.
+	Compressed func(ring.Partition, time.Duration)
 	// Watches runs the watches and the reads that wait.
 	Watches *rules.Watches
 	// Policy says which quorums requests have by default.

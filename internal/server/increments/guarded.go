@@ -94,7 +94,7 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 
 	a := NewAddition(q)
 	done := make(chan batch.Result, 1)
-	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database}
+	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection}
 	job.Done = func(r batch.Result) {
 		r.Measured = job.Measure()
 		done <- r

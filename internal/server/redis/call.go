@@ -152,6 +152,7 @@ func (r *request) start(q *core.Request) {
 func (r *request) begin(q *core.Request) {
 	t, to := r.call.session, core.ResultReceiver(r)
 	s := t.server
+	q.Connection = r.call.connection()
 	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
 		var end func(core.Result)
@@ -161,6 +162,9 @@ func (r *request) begin(q *core.Request) {
 	}
 	s.Backend.Enqueue(q, cmp.Or(r.timeout, s.Limits.DefaultTimeout(q)), to)
 }
+
+// connection returns the connection in whose turns the requests of the call run.
+func (c *call) connection() core.Connection { return c.observed.sender.Connection() }
 
 // traced is a request that ends its trace.
 type traced struct {

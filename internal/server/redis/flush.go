@@ -145,6 +145,8 @@ func (c *call) deleteAll(ctx context.Context, keys [][]byte) error {
 func (c *call) deleteGuarded(ctx context.Context, key []byte) core.Result {
 	s := c.session.server
 	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
+	q.Connection = c.connection()
+	q.Background = true
 	r := s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Code == core.CodeOK {
 		s.flushes[c.database].copies.Store(int64(max(1, r.Acknowledged)))

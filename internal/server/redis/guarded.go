@@ -192,6 +192,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 // addJob starts a job after beginKey, and passes its result to done.
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
+	j.Connection = c.connection()
 	j.Done = func(r batch.Result) {
 		c.countJob(j)
 		done(r)

@@ -186,6 +186,8 @@ func (l *listing) hasType(key []byte) bool {
 	if l.call.database != 0 {
 		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database}}
 	}
+	q.Connection = l.call.connection()
+	q.Background = true
 	r := s.Backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Guarded != nil {
 		return onekey.TypeName(r.Guarded) == l.ofType

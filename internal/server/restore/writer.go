@@ -224,7 +224,7 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
 	}
 	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
-		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Guarded: &core.Guarded{Database: r.Database}}
+		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database}}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
 		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGuardedGet, found)}
@@ -240,7 +240,7 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 	}
 	write := rules.IfVersion(stored.Version)
 	write.Value, write.Above = value, r.Digest
-	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Guarded: &core.Guarded{Database: r.Database, Write: write}}
+	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database, Write: write}}
 	return fateOf(core.OpGuardedWrite, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
 }
 

@@ -50,7 +50,9 @@ func setOf(w version.Write) version.Siblings {
 	return set
 }
 
-func (b *lister) Refuses(core.Op, core.Key, time.Duration) core.Code { return core.CodeOK }
+func (b *lister) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+	return core.CodeOK
+}
 
 func (b *lister) Status() core.ClusterStatus { return b.status }
 

@@ -5,6 +5,9 @@ import (
 	"net"
 	"strings"
 	"sync/atomic"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // The values of Client.Interface.
@@ -40,7 +43,16 @@ func (c *Client) HideFrom(user string) {
 // Sender is a Client whose name in the tables is prepared. It is immutable.
 type Sender struct {
 	Client
-	id []byte // the fields without the port, with idSeparator between them
+	id         []byte // the fields without the port, with idSeparator between them
+	connection core.Connection
+}
+
+// Connection returns the connection of the client, or 0 if s is nil.
+func (s *Sender) Connection() core.Connection {
+	if s == nil {
+		return 0
+	}
+	return s.connection
 }
 
 // idSeparator cannot be part of an address or of the name of a user.
@@ -55,7 +67,10 @@ func NewSender(c Client) *Sender {
 	if err != nil {
 		host = c.Address
 	}
-	return &Sender{Client: c, id: []byte(c.Interface + idSeparator + host + idSeparator + c.User + idSeparator + c.Name)}
+	return &Sender{
+		Client: c, id: []byte(c.Interface + idSeparator + host + idSeparator + c.User + idSeparator + c.Name),
+		connection: core.Connection(ring.Hash([]byte(c.Interface + c.Address))), // all calls of gRPC on one connection get the same
+	}
 }
 
 // clientOf returns the client that has a name in a table.

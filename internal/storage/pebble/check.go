@@ -67,7 +67,7 @@ type checker struct {
 func (c *checker) pebbleOptions() *pebble.Options {
 	c.disk = vfs.NewFailStop(c.fs, nil)
 	o := Options{Options: storage.Options{FS: c.fs}.WithDefaults()}
-	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(gentlePacer))
+	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(pacer))
 	library.FS = c.fs
 	library.ReadOnly = true
 	return library

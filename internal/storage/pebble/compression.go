@@ -13,7 +13,7 @@ import (
 // tables take less than a tenth of the free space, and a store that grows rewrites them with zstd long before the disk is full.
 const ampleSpaceFactor = 10
 
-// compressionChooser lets compactions into the last level do without zstd while the space that it saves is not needed.
+// compressionChooser lets compactions and ingests into the last level do without zstd while the space that it saves is not needed.
 type compressionChooser struct {
 	fs            vfs.FS
 	folder        string

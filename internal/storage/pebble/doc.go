@@ -66,7 +66,7 @@
 //     Snappy needs 437 bytes and 34 µs, and zstd at level 3 needs 267 bytes and 68 µs.
 //   - While the disk has ample space, compactions use FastestCompression in the last level too (compression.go). A small store
 //     rewrites that level all the time, and without cgo pebble builds a decoder of zstd for each block that it reads. Ingests
-//     always use BalancedCompression, because a copy can fill a disk without any compaction.
+//     follow the same rule, and look at the free space after each table.
 //   - The log is synced without pauses. With a WALMinSyncInterval of 500 µs, a put of a single
 //     caller takes 1,560 µs instead of 405, and many callers gain nothing clear.
 //   - While requests are slow, one compaction runs at a time. Without any, level 0 would grow until

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -29,6 +30,8 @@ const (
 	tempSuffix = ".dbtmp"
 	// metricsPause is the time between two looks at pebble's metrics while an ingest waits for a flush or a compaction.
 	metricsPause = 2 * time.Millisecond
+	// allParts is more than the number of ingests that run at a time, which is one for each shard.
+	allParts = 1 << 16
 )
 
 // ingester writes each batch with core.Bulk as one table of the last level, without the log and without compactions.
@@ -41,10 +44,14 @@ type ingester struct {
 	filter  *keyFilter
 	folder  string
 	log     *writeback.Log
+	pacer   *pacer
 	files   atomic.Uint64 // the number of the latest one
 	work    sync.WaitGroup
 	turn    chan struct{} // has an element while a table is installed
 	closing chan struct{}
+	// tables keeps write-backs and ingests apart. An ingest holds one part of it, and a write-back allParts.
+	tables      *semaphore.Weighted
+	compression *compressionChooser
 
 	firstLevel, lastLevel sstable.WriterOptions
 
@@ -58,13 +65,14 @@ type ingest struct {
 	ended chan struct{}
 }
 
-func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop, filter *keyFilter, log *writeback.Log) *ingester {
-	library := o.pebbleOptions(disk, nil, new(stallCounter), new(gentlePacer))
+func (e *Engine) newIngester(o Options, pace *pacer) *ingester {
+	library := o.pebbleOptions(e.disk, nil, new(stallCounter), new(pacer))
 	library.EnsureDefaults()
 	g := &ingester{
-		db: db, disk: disk, filter: filter, log: log, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
-		firstLevel: library.MakeWriterOptions(0, db.TableFormat()),
-		lastLevel:  library.MakeWriterOptions(len(library.Levels)-1, db.TableFormat()),
+		db: e.db, disk: e.disk, filter: e.filter, log: e.log, compression: e.compression, pacer: pace, folder: o.Folder,
+		turn: make(chan struct{}, 1), closing: make(chan struct{}), tables: semaphore.NewWeighted(allParts),
+		firstLevel: library.MakeWriterOptions(0, e.db.TableFormat()),
+		lastLevel:  library.MakeWriterOptions(len(library.Levels)-1, e.db.TableFormat()),
 	}
 	g.running.Store(new([]*ingest))
 	return g
@@ -112,6 +120,7 @@ func (g *ingester) begin(batch []core.Write, done func(error)) {
 		}
 		g.changeRunning(func(all []*ingest) []*ingest { return slices.DeleteFunc(all, func(o *ingest) bool { return o == i }) })
 		close(i.ended)
+		g.compression.update(g.db.Metrics().DiskSpaceUsage())
 		g.awaitLevel0()
 		done(storage.AsFailure(g.disk.Err()))
 	})
@@ -119,11 +128,19 @@ func (g *ingester) begin(batch []core.Write, done func(error)) {
 
 // ingest replaces a range of the store by a table with its pairs and those of a sorted batch.
 func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
-	if err := g.log.Settle(fromPebbleKey(span.Start), fromPebbleKey(span.End)); err != nil {
+	if err := g.settle(batch, span); err != nil {
 		return err
 	}
+
+	// The table replaces all that pebble has in its range. What a write-back added there after fill has read it would be lost.
+	defer g.holdTables(1)()
+
+	level := g.lastLevel
+	if g.compression.hasAmpleSpace.Load() {
+		level = g.firstLevel
+	}
 	path := g.newPath()
-	table, err := g.createTable(path, g.lastLevel)
+	table, err := g.createTable(path, level, func() bool { return true }) // requests for its keys wait
 	if err != nil {
 		return err
 	}
@@ -143,17 +160,36 @@ func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
 	return err
 }
 
+// settle makes all commits durable, and takes the keys of a batch out of the log, where they would hide the ingested values.
+func (g *ingester) settle(batch []core.Write, span pebble.KeyRange) error {
+	for i := range batch {
+		if _, isLogged := g.log.Get(batch[i].Key); isLogged {
+			return g.log.Settle(fromPebbleKey(span.Start), fromPebbleKey(span.End))
+		}
+	}
+	// Other keys of the range may stay there. Beside clients, most ingests would otherwise cause a write-back, and every
+	// fourth write-back a compaction.
+	return g.log.Sync()
+}
+
+// holdTables takes parts of the lock g.tables, and returns the function that releases them.
+func (g *ingester) holdTables(parts int64) (release func()) {
+	_ = g.tables.Acquire(context.Background(), parts) // fails only if the context ends
+	return func() { g.tables.Release(parts) }
+}
+
 func (g *ingester) newPath() string {
 	return g.disk.PathJoin(g.folder, fmt.Sprintf("temporary.%06d%s", g.files.Add(1), tempSuffix))
 }
 
-func (g *ingester) createTable(path string, level sstable.WriterOptions) (*sstable.Writer, error) {
+// createTable creates a table whose writer rests beside clients, unless isUrgent returns true.
+func (g *ingester) createTable(path string, level sstable.WriterOptions, isUrgent func() bool) (*sstable.Writer, error) {
 	f, err := g.disk.Create(path, pebblefs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
 	f = pebblefs.NewSyncingFile(f, pebblefs.SyncingFileOptions{BytesPerSync: bytesPerSync})
-	return sstable.NewWriter(objstorageprovider.NewFileWritable(f), level), nil
+	return sstable.NewWriter(objstorageprovider.NewFileWritable(g.pacer.pace(f, isUrgent)), level), nil
 }
 
 // install calls add, which gives tables to pebble. It waits for a flush that runs, which it would cancel. Also, if several

@@ -214,3 +214,51 @@ func TestIngestHoldsOnlyItsRange(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// An ingest leaves the other keys of its range in the log. Their write-back may come at any moment of the ingest.
+func TestIngestKeepsWhatIsWrittenBackMeanwhile(t *testing.T) {
+	long.Only(t)
+	e := mustOpen(t, options(faultfs.NewDisk().FS(), true))
+	defer func() {
+		if err := e.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	for round := range 100 {
+		logged := fmt.Sprintf("d%03d-0500-logged", round)
+		mustCommit(t, e, logged, []byte("v"), core.Sync)
+		var bulk []core.Write
+		for i := range 2000 {
+			bulk = append(bulk, core.Write{Key: fmt.Appendf(nil, "d%03d-%04d", round, i), Value: []byte("v")})
+		}
+		ingested := make(chan error, 1)
+		e.Commit(bulk, core.Bulk, func(err error) { ingested <- err })
+		for range 2 { // each fills a segment
+			mustCommit(t, e, "outside", make([]byte, smallMemTable), core.Sync)
+		}
+		if err := <-ingested; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if pairs, err := pairsOf(e); err != nil || len(pairs) != 100*2001+1 {
+		t.Errorf("the store has %d of %d keys: %v", len(pairs), 100*2001+1, err)
+	}
+}
+
+func TestIngestWritesBackOnlyForItsOwnKeys(t *testing.T) {
+	e := mustOpen(t, options(faultfs.NewDisk().FS(), true))
+	for _, key := range []string{"y", "z", "y", "b"} { // the log begins meanwhile
+		mustCommit(t, e, key, []byte("logged"), core.Sync)
+	}
+	before := e.Stats().Flushes
+	ingested := make(chan error, 1)
+	e.Commit([]core.Write{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("c"), Value: []byte("v")}}, core.Bulk, func(err error) { ingested <- err })
+	if err := <-ingested; err != nil || e.Stats().Flushes != before {
+		t.Errorf("an ingest around a logged key causes %d write-backs: %v", e.Stats().Flushes-before, err)
+	}
+	mustCommit(t, e, "b", []byte("ingested"), core.Bulk)
+	pairs, err := pairsOf(e)
+	if err := errors.Join(err, e.Close()); err != nil || pairs["b"] != "ingested" {
+		t.Errorf("the store has %v: %v", pairs, err)
+	}
+}

@@ -64,6 +64,7 @@ func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache)
 		SegmentBytes: size, ContinuedBytes: o.continuedBytes(),
 		Prepare: func() error {
 			e.releaseCache = cache.Reserve(size) // as pebble does for a memtable
+			e.ingester.pacer.noteLevel0(e.db.Metrics().Levels[0].Sublevels)
 			return cmp.Or(e.endDirectCommits(), o.MarkLogged())
 		},
 	})
@@ -107,11 +108,13 @@ func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
 		return err
 	}
 	metrics := e.db.Metrics()
+	g.pacer.noteLevel0(metrics.Levels[0].Sublevels)
 	e.compression.update(metrics.DiskSpaceUsage()) // for the compactions that this write-back causes
 	if !hasSpaceInLevel0(metrics) {                // pebble limits that level only for its own commits
 		e.countLogStalls(storage.StallTables)
 		g.await(g.closing, hasSpaceInLevel0)
 	}
+	defer g.holdTables(allParts)()
 	e.filter.addDuring(writes, func() {
 		err = g.install(func() error { return e.db.Ingest(context.Background(), paths) })
 	})
@@ -127,7 +130,7 @@ func (g *ingester) writeTables(writes iter.Seq[core.Write]) (paths []string, err
 	for w := range writes {
 		if table == nil {
 			paths, size = append(paths, g.newPath()), 0
-			if table, err = g.createTable(paths[len(paths)-1], g.firstLevel); err != nil {
+			if table, err = g.createTable(paths[len(paths)-1], g.firstLevel, g.log.IsPressed); err != nil {
 				return nil, err
 			}
 		}

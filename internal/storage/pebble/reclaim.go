@@ -34,7 +34,6 @@ type reclaimer struct {
 	db         *pebble.DB
 	log        *writeback.Log
 	background storage.Background
-	active     *atomic.Bool // a compaction of the reclaimer runs; see gentleFS
 	garbage    atomic.Int64 // the estimated bytes of replaced data in the tables
 	enough     atomic.Int64 // the garbage at which the reclaimer looks again
 	minimum    int64
@@ -43,8 +42,8 @@ type reclaimer struct {
 	removed [1 << (64 - arcShift)]atomic.Int64 // the bytes of removed ordinary records, for each arc of the ring
 }
 
-func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minimum int64, active *atomic.Bool) *reclaimer {
-	r := &reclaimer{db: db, log: log, background: b, active: active, minimum: minimum, due: make(chan struct{}, 1)}
+func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minimum int64) *reclaimer {
+	r := &reclaimer{db: db, log: log, background: b, minimum: minimum, due: make(chan struct{}, 1)}
 	r.enough.Store(minimum)
 	return r
 }
@@ -132,10 +131,7 @@ func (r *reclaimer) compact(
 		if err != nil || !r.background.Step(int(bytes), ctx.Done()) {
 			return false
 		}
-		r.active.Store(true)
-		err = r.db.Compact(ctx, start, end, false)
-		r.active.Store(false)
-		if err != nil { // Pebble reports it to its listener too, which stops the engine.
+		if r.db.Compact(ctx, start, end, false) != nil { // Pebble reports it to its listener too, which stops the engine.
 			return false
 		}
 	}

@@ -12,7 +12,7 @@
 //
 // A sealed segment is synced, then written back, and then retired by a change of the file WAL. A start replays the segments that
 // are not retired. It may replay one that pebble has already. That is harmless as long as pebble has no later write of these keys
-// which the log lacks. So whoever writes to pebble directly calls Log.Settle first.
+// which the log lacks. So whoever writes a key of the log to pebble directly calls Log.Settle first.
 //
 // # Files
 //

@@ -35,11 +35,12 @@ type Options struct {
 
 // Log is the log of an open engine. It is safe for concurrent use.
 type Log struct {
-	o       Options
-	salt    uint64
-	begun   atomic.Bool
-	writer  writer
-	running sync.WaitGroup // the write-back
+	o        Options
+	salt     uint64
+	begun    atomic.Bool
+	settling atomic.Int32 // calls of Settle that run
+	writer   writer
+	running  sync.WaitGroup // the write-back
 
 	mu         sync.RWMutex // guards the fields below
 	flusher    *groupcommit.Flusher[logframe.Group]
@@ -203,16 +204,34 @@ func (l *Log) writeBack(s *segment) {
 	l.flusher.SpaceFreed()
 }
 
+// IsPressed reports whether a write-back must not pause: somebody waits for it, or commits may soon have to.
+func (l *Log) IsPressed() bool {
+	const pressedShare = 4 // the part of the active segment that may fill during the pauses
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.settling.Load() > 0 || l.active.bytes >= l.o.SegmentBytes/pressedShare
+}
+
 // Settle makes all commits durable, and writes those back that have a key in [from, to). A nil to is the end of the store.
 func (l *Log) Settle(from, to []byte) error {
 	if !l.HasBegun() {
 		return nil
 	}
+	l.settling.Add(1)
+	defer l.settling.Add(-1)
 	for isLast := false; !isLast && l.failed() == nil; {
 		var s *segment
 		if s, isLast = l.nextToSettle(from, to); s != nil {
 			<-s.retired
 		}
+	}
+	return l.Sync()
+}
+
+// Sync makes all commits durable.
+func (l *Log) Sync() error {
+	if !l.HasBegun() {
+		return nil
 	}
 	done := make(chan error, 1)
 	l.Commit(nil, core.Sync, func(err error) { done <- err })

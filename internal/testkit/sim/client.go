@@ -430,7 +430,7 @@ func (w *workload) submit(a *attempt) {
 	a.gen, a.sent = p.gen, true
 	r := &core.Request{
 		Req: core.ReqID(a.number), Op: o.op, Key: o.key.stored(), Names: o.names(), Options: o.options,
-		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number),
+		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(core.ReqID(a.number)),
 	}
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {

@@ -338,7 +338,9 @@ func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.Resul
 func (b *recorder) Process() {}
 
 // Refuses implements rules.Backend.
-func (b *recorder) Refuses(core.Op, core.Key, time.Duration) core.Code { return core.CodeOK }
+func (b *recorder) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+	return core.CodeOK
+}
 
 // Status implements rules.Backend.
 func (b *recorder) Status() core.ClusterStatus { return b.status }

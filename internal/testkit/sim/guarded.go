@@ -287,6 +287,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 // submit gives a request to a shard, and notes how the nodes will name it.
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
+	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
 		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call

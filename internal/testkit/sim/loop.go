@@ -142,6 +142,9 @@ func (w *world) setTimer(p *process, l *loop) {
 func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	out, before := &l.out, l.out
 	w.trace.step(w.now, p, l, in)
+	if l.shard != nil {
+		defer l.shard.StepTook(now.Mono, stepTime)
+	}
 	switch in := in.(type) {
 	case *core.Request:
 		l.clients++

@@ -60,6 +60,7 @@ func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) 
 		Stamp:     stamp,
 		Deadline:  now + time.Duration(in.Remaining),
 		Voted:     in.VoteNumber,
+		Traffic:   core.Traffic(min(in.Traffic, uint32(core.TrafficBackground))),
 		Trace:     decodeTrace(in.Trace),
 		Msg:       m,
 	}, nil

@@ -98,6 +98,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out := &s.envelope
 	out.Req, out.Start, out.VoteNumber = uint64(e.Req), e.Start, e.Voted
 	out.Partition = uint32(e.Partition)
+	out.Traffic = uint32(e.Traffic)
 	out.LayoutNumber, out.LayoutDigest = e.Stamp.Layout.Number, e.Stamp.Layout.Digest
 	out.Phase = dynamov1.Phase(e.Stamp.Phase)
 	out.Remaining = uint64(min(e.Deadline-now, id.MaxMessageAge))

@@ -562,7 +562,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
 		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Listed{Same: true, Unfilled: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
+		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
@@ -611,7 +611,7 @@ func sampleEnvelope(tb testing.TB, m core.Message) core.Envelope {
 	tb.Helper()
 	return core.Envelope{
 		From: "n1", To: "n2", Cluster: 5, Instance: 10, Req: core.NewReqID(1, core.MachineHandoff, 2, 3),
-		Start: 8, Voted: 9, Reply: isReply(tb, m), Partition: 4,
+		Start: 8, Voted: 9, Traffic: core.TrafficBusy, Reply: isReply(tb, m), Partition: 4,
 		Stamp:    core.Stamp{Layout: ring.Name{Number: 6, Digest: 7}, Phase: core.PhaseMoved},
 		Deadline: time.Second, Trace: &core.Trace{ID: [16]byte{9}, Span: core.SpanID{7: 10}}, Msg: m,
 	}

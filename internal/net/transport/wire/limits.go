@@ -53,7 +53,7 @@ const (
 	varintBytes   = 2 + 10
 	fixedBytes    = 2 + 8
 	headerBytes   = 2*(fieldBytes+id.MaxNodeBytes) + 2*fixedBytes
-	envelopeBytes = fieldBytes + 2*fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes
+	envelopeBytes = fieldBytes + 2*fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes + flagBytes
 	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
 	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes + fixedBytes
@@ -103,7 +103,7 @@ func messageSize(m core.Message) int {
 	case *core.List:
 		return 3*fieldBytes + 4*varintBytes + flagBytes + m.After.Len() + len(m.Prefix) + treeHashBytes + rowRangeSize(m.Rows)
 	case *core.Listed:
-		return 2*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
+		return 3*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
 	case *core.Gossip:
 		return stateSize(m.State)
 	case *core.GossipReply:

@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -19,7 +20,7 @@ func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 		}}
 	case *core.Listed:
 		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
-			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same, Unfilled: m.Unfilled,
+			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same, Unfilled: m.Unfilled, Pause: int64(m.Pause),
 		}}
 	}
 }
@@ -68,5 +69,6 @@ func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions
 func listed(in *dynamov1.Listed) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	return &core.Listed{Same: in.Same, Unfilled: in.Unfilled, Page: core.Page{Items: all, Through: through, Done: in.Done}}, cmp.Or(throughErr, itemsErr)
+	page := core.Page{Items: all, Through: through, Done: in.Done}
+	return &core.Listed{Same: in.Same, Unfilled: in.Unfilled, Pause: time.Duration(in.Pause), Page: page}, cmp.Or(throughErr, itemsErr)
 }

@@ -14,10 +14,11 @@ import (
 // Job is a command that a client waits for.
 type Job struct {
 	onekey.Command
-	Database uint8
-	Seen     version.Clock // in database 0: the writes that the job must find
-	Patient  bool          // it waits while the node is overloaded
-	Arrived  time.Duration // Mono; Runner.Add sets it
+	Database   uint8
+	Seen       version.Clock   // in database 0: the writes that the job must find
+	Connection core.Connection // a request for several jobs runs in the turn of the first one
+	Patient    bool            // it waits while the node is overloaded
+	Arrived    time.Duration   // Mono; Runner.Add sets it
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
 

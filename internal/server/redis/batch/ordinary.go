@@ -169,6 +169,7 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Reques
 		r.Names = namesOf(q.jobs[:n])
 		r.Options.ForWrite = r.Names == nil
 	}
+	r.Connection = q.jobs[0].Connection
 	q.partial = r.Names != nil
 	for _, j := range q.jobs[:n] {
 		r.Context = r.Context.Join(j.Seen)

@@ -131,7 +131,7 @@ func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, t
 	if n == 0 {
 		op = core.OpGuardedGet
 	}
-	return &core.Request{Op: op, Key: q.key, Guarded: &core.Guarded{Database: q.database, Write: w}}, q.left(now, q.jobs[0])
+	return &core.Request{Op: op, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &core.Guarded{Database: q.database, Write: w}}, q.left(now, q.jobs[0])
 }
 
 // Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.

@@ -113,11 +113,15 @@ func (r *Runner) startAttempts(attempts []*Across, waitedFor core.Cause) {
 
 // runAcross executes an attempt until it has ended, and starts those that follow it.
 func (r *Runner) runAcross(q *Across, watch *stopwatch) {
+	var connection core.Connection // of its first job; the last requests may follow when all jobs have ended
 	for {
 		r.mu.Lock()
 		r.scheduler.Fill(q)
 		r.mu.Unlock()
 
+		if len(q.jobs) > 0 {
+			connection = q.jobs[0].Connection
+		}
 		watch.start(q.jobs)
 		requests, timeout := q.Next(r.now) // without the lock, because it runs and ends jobs
 
@@ -127,6 +131,9 @@ func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 
 		if len(requests) == 0 {
 			return
+		}
+		for _, request := range requests {
+			request.Connection = connection
 		}
 		watch.sending(requests...)
 		results := r.doAll(requests, timeout)

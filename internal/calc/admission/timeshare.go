@@ -1,0 +1,37 @@
+package admission
+
+import "time"
+
+const (
+	// DefaultTimeShare is the share of its time for which a worker may do background work beside clients.
+	DefaultTimeShare = 0.2
+
+	// minRest is the shortest rest, because timers are not more exact.
+	minRest = time.Millisecond
+	// maxRest is the longest rest. A step can take seconds without using the CPU, for example while the process is stopped.
+	maxRest = 200 * time.Millisecond
+)
+
+// TimeBudget keeps the background work of one worker within a share of the time. A worker is the loop of a shard, or a goroutine
+// of the storage engine. With the zero value it has not worked yet.
+type TimeBudget struct {
+	paidAt time.Duration // when the worker has rested enough for all its work
+}
+
+// Worked records a step that has just ended. A share of 0 means no limit.
+func (b *TimeBudget) Worked(now, took time.Duration, share float64) {
+	if share == 0 {
+		b.paidAt = 0
+		return
+	}
+	began := now - took
+	b.paidAt = min(max(b.paidAt, began)+time.Duration(float64(took)/share), now+maxRest)
+}
+
+// Rest returns how long the worker must wait before its next step.
+func (b *TimeBudget) Rest(now time.Duration) time.Duration {
+	if b.paidAt-now < minRest {
+		return 0
+	}
+	return b.paidAt - now
+}

@@ -1,0 +1,47 @@
+package runtime
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// stopwatch measures the calls of a shard in one drain. The shard has no clock, and must know the time of its background work.
+type stopwatch struct {
+	began            time.Duration // Mono, of the present call
+	writes           int           // of the calls that have ended
+	backgroundWrites int           // those of them that belong to background work
+}
+
+// endStep tells a shard how long its calls since the previous endStep have taken.
+func (l *loop) endStep() {
+	if l.shard == nil {
+		return
+	}
+	s := &l.stopwatch
+	now := l.runtime.clock.lap()
+	if wasBackground := l.shard.StepTook(now, now-s.began); wasBackground {
+		s.backgroundWrites += len(l.out.Writes) - s.writes
+	}
+	s.writes = len(l.out.Writes)
+	s.began = now
+}
+
+// endEffects counts a part of the time for the effects of a drain as background work. The part is its share of the writes.
+func (l *loop) endEffects() {
+	s := &l.stopwatch
+	if s.backgroundWrites <= 0 {
+		return
+	}
+	now := l.runtime.clock.lap()
+	part := (now - s.began) * time.Duration(s.backgroundWrites) / time.Duration(s.writes)
+	l.shard.WorkedOutside(now, part, admission.Urgent)
+}
+
+// Compressed counts the time for which a server has compressed a page of a backup. The next pages of its shard wait for it.
+func (r *Runtime) Compressed(p ring.Partition, took time.Duration) {
+	l := r.shards[int(p)%len(r.shards)]
+	l.do(func(now core.Now, _ *core.Out) { l.shard.WorkedOutside(now.Mono, took, admission.Compressing) })
+}
