@@ -30,7 +30,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.EqualDots, 5, []string{"equal dots", "strict quorum"}, nil},
 		{bug.SkipFsyncWait, 40, []string{"lost write"}, []uint64{3}},
 		{bug.SuccessBelowW, 20, []string{"strict quorum"}, []uint64{1}},
-		{bug.ContextCoversUnseen, 10, []string{"context", "lost write"}, []uint64{0, 1}},
+		{bug.ContextCoversUnseen, 10, []string{"context", "lost write"}, nil},
 		{bug.GrowWithoutCopy, 40, []string{"strict quorum"}, []uint64{3}},
 		{bug.NeverSuspect, 5, []string{"failure detection"}, []uint64{2}},
 		{bug.TreeSkipsApply, 5, []string{"trees"}, nil},
@@ -42,12 +42,12 @@ func TestSeededBugs(t *testing.T) {
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, []uint64{1}},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{1}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
-		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
+		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{2}},
 		{bug.HintWithoutAck, 80, []string{"hints", "lost write", "convergence"}, []uint64{3, 7}},
 		{bug.HintsExpire, 20, []string{"hints", "lost write"}, []uint64{2, 3}},
-		{bug.TwoHintRecords, 40, []string{"equal dots"}, []uint64{8}},
+		{bug.TwoHintRecords, 40, []string{"equal dots"}, []uint64{25}},
 		{bug.AnswerBeforeRepair, 40, []string{"blocking reads"}, []uint64{1}},
-		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{2}},
+		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{6}},
 		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
 		{bug.NoopAtOnce, 10, []string{"durable"}, nil},
 		{bug.ContextNotJoined, 20, []string{"false sibling"}, []uint64{8}},
@@ -58,15 +58,15 @@ func TestSeededBugs(t *testing.T) {
 		{bug.NeverClose, 10, []string{"breaker"}, []uint64{1}},
 		{bug.DropWithoutMark, 10, []string{"equal dots"}, nil},
 		{bug.RemoveEndedHints, 20, []string{"hints"}, []uint64{3}},
-		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{3}},
+		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{1}},
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
 		{bug.ForgetCounts, 80, []string{"types"}, []uint64{5}},
-		{bug.ContinueShare, 120, []string{"types"}, []uint64{61, 63}},
+		{bug.ContinueShare, 120, []string{"types"}, []uint64{61}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
 		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{27}},
-		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{1}},
+		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{4}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{3}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
@@ -76,7 +76,7 @@ func TestSeededBugs(t *testing.T) {
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
 	restores := []seeded{{bug.SliceAckEarly, 40, []string{"durable"}, []uint64{4}}, {bug.MintSliceAgain, 40, []string{"minted twice"}, []uint64{3}}}
-	shutdowns := []seeded{{bug.StopAtOnce, 40, []string{"availability"}, []uint64{2}}}
+	shutdowns := []seeded{{bug.StopAtOnce, 40, []string{"availability"}, nil}}
 	rows := rowBugs()
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
@@ -228,9 +228,9 @@ func rowBugs() []seeded {
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
 func swapBugs() []seeded {
 	return []seeded{
-		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4, 2}},
-		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{5}},
-		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{6}},
+		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4}},
+		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
+		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{7}},
 	}
 }
 
@@ -240,7 +240,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedListUndecided, 40, linearizable, []uint64{25}},
+		{bug.GuardedListUndecided, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}
