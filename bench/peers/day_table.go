@@ -49,7 +49,7 @@ func dayCells(all []outcome) []string {
 			values = append(values, of(o))
 		}
 		slices.Sort(values)
-		return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+		return medianOf(values)
 	}
 	tail := func(of func(outcome) bench.Latency) string {
 		p99 := middle(func(o outcome) float64 { return of(o).P99 })

@@ -63,7 +63,11 @@ func (r rounds) sorted(p phaseOf, figure func(figures) float64) []float64 {
 
 // median returns the median of a figure over the rounds, or 0 if there are none.
 func (r rounds) median(p phaseOf, figure func(figures) float64) float64 {
-	v := r.sorted(p, figure)
+	return medianOf(r.sorted(p, figure))
+}
+
+// medianOf returns the median of sorted values, or 0 if there are none.
+func medianOf(v []float64) float64 {
 	if len(v) == 0 {
 		return 0
 	}
