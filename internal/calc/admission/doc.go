@@ -41,7 +41,7 @@
 //   - The engines lss and badger get half of the rate while they merge or collect garbage, because
 //     a store that merges too slowly fills its disk.
 //   - Pebble gets half of the rate to give back the space of deleted and expired values. Its other
-//     compactions need no slots and have no rate, because a compaction that waits blocks writes. While
+//     compactions need no slots and have no rate. They rest only while the engine keeps up, so that writes do not stall. While
 //     slots are taken away, only one runs at a time.
 //   - Gossip needs no slot. A busy node would look dead, and its requests would move to other busy
 //     nodes.
@@ -60,7 +60,7 @@
 //
 //   - The budget counts time, and not bytes. A listed key and a copied one cost about the same, and a step that waits for a
 //     disk blocks its shard as well as one that computes. On a busy machine steps take longer, and so do the rests.
-//   - The share is fixed. A controller that follows the latency of requests needs that at rest, which it can only learn by stopping
+//   - The share is fixed. A controller that follows the latency of requests needs their latency without the work, which it can only learn by stopping
 //     the work, and is too late for a task of a few seconds. The latency of Go's scheduler, by which CockroachDB steers, does not
 //     show that requests wait for the loop of their shard.
 //   - A window follows the times of its own requests. A small fixed one would starve the callers of a shared connection if disks

@@ -17,10 +17,10 @@ const (
 
 	// minRound is the number of ended requests that a change of a window needs.
 	minRound = 24
-	// allowedSlowdown is how many times as long as with minWindow the requests of a connection may take. Beyond that they
+	// allowedSlowdown is the factor by which a larger window may make the requests of a connection slower. Beyond that they
 	// mostly wait for each other, and so do those of other connections.
 	allowedSlowdown = 1.25
-	// cpuTime is more than minWindow requests need of the CPUs. For the rest of their time they wait for disks or the network.
+	// cpuTime bounds the CPU time of minWindow requests. If they take longer, they wait for disks or the network.
 	cpuTime = 4 * time.Millisecond
 
 	// stalledAfter is the time without progress after which a window doubles.
