@@ -158,7 +158,5 @@ func TestVeryLargeReplies(t *testing.T) {
 			t.Errorf("the reason is %v", got)
 		}
 	}
-	if held := s.memory.Held(); held > 1<<10 {
-		t.Errorf("%d bytes are held", held)
-	}
+	wantFree(t, s)
 }
