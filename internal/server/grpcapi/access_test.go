@@ -140,6 +140,7 @@ func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
 
 func TestRightsOfCalls(t *testing.T) {
 	f := &fake{result: core.Result{Code: core.CodeOK}}
+	f.status.Draining = true // so that a watch ends as soon as its rights are checked
 	conn := dialWithUsers(t, f)
 	kv, lists, typed := dynamov1.NewKVClient(conn), dynamov1.NewListsClient(conn), dynamov1.NewTypesClient(conn)
 	calls := map[string]func(ctx context.Context, key string) error{
@@ -172,8 +173,6 @@ func TestRightsOfCalls(t *testing.T) {
 			return err
 		},
 		"watch": func(ctx context.Context, _ string) error {
-			ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // the node is not ready, and sends nothing
-			defer cancel()
 			stream, err := kv.Watch(ctx, &dynamov1.TopologyRequest{})
 			if err == nil {
 				_, err = stream.Recv()
