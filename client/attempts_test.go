@@ -512,7 +512,9 @@ func TestRetryWaitsForBudget(t *testing.T) {
 // unknown IDs.
 func TestUnexpectedReplies(t *testing.T) {
 	fakes, c := startFakes(t, patient(), succeeds)
+	fakes[0].mu.Lock() // the goroutine of the connection is already running
 	fakes[0].noise = []uint64{0, 1, 2, 3, 1 << 63}
+	fakes[0].mu.Unlock()
 	for range 20 {
 		if r, err := c.Get(t.Context(), key); err != nil || string(r.Values[0].Data) != "v" {
 			t.Fatalf("%v, %v", r, err)

@@ -12,6 +12,21 @@ func Addrs(c *Client) (addrs []string, width int) {
 	return addrs, t.width
 }
 
+// Connect starts the connections to all nodes without a request, and reports whether all of them are open.
+func Connect(c *Client) bool {
+	allOpen := true
+	for _, m := range c.topology.Load().nodes {
+		m.once.Do(m.start)
+		for _, l := range m.links {
+			signal(l.wake)
+			if linkState(l.state.Load()) != linkUp {
+				allOpen = false
+			}
+		}
+	}
+	return allOpen
+}
+
 // Slow returns the 99th percentile of the latency of the node at addr, or 0 if it is not
 // known.
 func Slow(c *Client, addr string) time.Duration {

@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // fakeNode answers requests with a function and records them.
@@ -193,10 +194,19 @@ func isPut(r *dynamov1.Request) bool { return r.GetPut() != nil }
 // keys, in this order.
 func startFakes(t *testing.T, cfg *client.Config, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
 	t.Helper()
-	return startNodes(t, cfg, false, answers...)
+	fakes, c := startNodes(t, cfg, false, answers...)
+	awaitConnections(t, c)
+	return fakes, c
 }
 
-// startNodes is like startFakes. The nodes understand no frames if older is true.
+// awaitConnections connects a client to all nodes. A request skips a node whose first connection is slow, so on a busy
+// machine the nodes would otherwise be asked in another order.
+func awaitConnections(t *testing.T, c *client.Client) {
+	t.Helper()
+	eventually.True(t, "connections to all nodes", func() bool { return client.Connect(c) })
+}
+
+// startNodes is like startFakes, but does not connect to the nodes. The nodes understand no frames if older is true.
 func startNodes(t *testing.T, cfg *client.Config, older bool, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
 	t.Helper()
 	topology := &dynamov1.TopologyReply{Layout: 1, Partitions: 1, Replicas: uint32(len(answers)), Width: uint32(len(answers))}

@@ -14,10 +14,11 @@ const fakeClock = time.Hour
 // startTimed is startFakes with nodes that send their clocks.
 func startTimed(t *testing.T, cfg *client.Config, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
 	t.Helper()
-	fakes, c := startFakes(t, cfg, answers...)
+	fakes, c := startNodes(t, cfg, false, answers...)
 	for _, f := range fakes {
 		f.clock.Store(int64(fakeClock))
 	}
+	awaitConnections(t, c)
 	return fakes, c
 }
 
