@@ -11,6 +11,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // TestNodesWithoutFrames checks that the client uses gRPC for nodes that do not understand
@@ -59,11 +60,11 @@ func TestStoppingNodes(t *testing.T) {
 	if err := <-running; err != nil {
 		t.Errorf("a running put: %v", err)
 	}
-	for open := 1; open > 0 && t.Context().Err() == nil; {
+	eventually.True(t, "the connection to end", func() bool {
 		fakes[0].mu.Lock()
-		open = fakes[0].conns
-		fakes[0].mu.Unlock()
-	}
+		defer fakes[0].mu.Unlock()
+		return fakes[0].ended > 0
+	})
 }
 
 // TestNewEnds checks that New ends with or without a deadline, and names the cause for each address.

@@ -35,7 +35,7 @@ type fakeNode struct {
 	clock  atomic.Int64 // that it sends to clients
 
 	mu    sync.Mutex
-	conns int                 // number of open connections with frames
+	ended int                 // number of connections with frames that have ended
 	leave func()              // announces the node's stop on the latest connection
 	takes string              // the largest message that the client accepts, as it announced it over gRPC
 	asked []*dynamov1.Request // all requests so far
@@ -77,12 +77,11 @@ func (f *fakeNode) frames(conn net.Conn) {
 		return
 	}
 	f.mu.Lock()
-	f.conns++
 	f.leave = func() { _ = send(&dynamov1.Replies{Leaving: true}) }
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
-		f.conns--
+		f.ended++
 		f.mu.Unlock()
 	}()
 	_ = f.answerAll(func() (*dynamov1.Requests, error) {
