@@ -195,6 +195,9 @@ func (p *process) await(ts *testscript.TestScript, pattern string) []nodeAddr {
 		select {
 		case <-more:
 		case <-p.ended:
+			if seen < len(p.lines) { // the last lines have arrived together with the end
+				continue
+			}
 			err := p.cmd.Wait()
 			ts.Fatalf("the process ended (%v) before it printed %q:\n%s\n%s", err, pattern, text, p.stderr.String())
 		case <-timeout:
