@@ -17,6 +17,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // gather returns the metrics from the collector of a node.
@@ -124,25 +125,23 @@ func TestMetricsOfConnections(t *testing.T) {
 	c.MaxConnections = 2
 	c.Logger = slog.New(droppingHandler{slog.DiscardHandler})
 	n := startCluster(t, 1, c)[0]
+	// A connection counts as idle only after its answer is sent. Until one does, the node refuses the third client, and
+	// counts that connection as closed too.
+	refused := 0.0
 	for range 3 {
 		client := &http.Client{Transport: &http.Transport{}}
 		t.Cleanup(client.CloseIdleConnections)
-		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+"/health", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := client.Do(q)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, r.Body); err != nil {
-			t.Fatal(err)
-		}
-		_ = r.Body.Close()
+		eventually.Succeeds(t, "the node to accept a client", func() error {
+			_, err := fetch(t, client, "http://"+n.Addr()+"/health")
+			if err != nil {
+				refused++
+			}
+			return err
+		})
 	}
 	for name, want := range map[string]float64{
 		"dynamo_client_connections": 2, "dynamo_client_connections_limit": 2,
-		"dynamo_client_connections_closed_total": 1, "dynamo_log_dropped_total": 3,
+		"dynamo_client_connections_closed_total": 1 + refused, "dynamo_log_dropped_total": 3,
 	} {
 		if got := value(t, n, name, ""); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
