@@ -4,6 +4,7 @@ package library
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -72,6 +73,21 @@ func scrape(t *testing.T, n *dynamo.Node) (status int, body string) {
 	return r.StatusCode, string(all)
 }
 
+// awaitMetrics waits until /metrics has all texts. A single scrape has the previous counters of a shard that is slow.
+func awaitMetrics(t *testing.T, n *dynamo.Node, texts ...string) (body string) {
+	t.Helper()
+	eventually.Succeeds(t, "the metrics", func() error {
+		_, body = scrape(t, n)
+		for _, text := range texts {
+			if !strings.Contains(body, text) {
+				return fmt.Errorf("/metrics has no %q", text)
+			}
+		}
+		return nil
+	})
+	return body
+}
+
 // /metrics has the metrics of the node's collector and those of the process, in the text format.
 func TestMetricsEndpoint(t *testing.T) {
 	t.Parallel()
@@ -86,17 +102,13 @@ func TestMetricsEndpoint(t *testing.T) {
 			t.Errorf("/metrics has no %s", f.GetName())
 		}
 	}
-	for _, want := range []string{
+	awaitMetrics(t, nodes[0],
 		"\ngo_goroutines ", "\nprocess_open_fds ",
 		"\ndynamo_requests_total{op=\"put\",status=\"ok\"} 1\n",
 		"\ndynamo_requests_total{op=\"delete\",status=\"clock_too_long\"} 0\n",
 		"\ndynamo_request_duration_seconds_bucket{op=\"put\",le=\"+Inf\"} 1\n",
 		"\ndynamo_request_duration_seconds_count{op=\"delete\"} 0\n",
-	} {
-		if !strings.Contains(body, want) {
-			t.Errorf("/metrics has no %q", want)
-		}
-	}
+	)
 }
 
 // All nodes of a process have the same metrics of the process.

@@ -147,12 +147,7 @@ func TestRangeOverTombstones(t *testing.T) {
 	if err := json.Unmarshal(get("/v1/rows/queue?limit=1"), &page); err != nil || len(page.Rows) > 0 || page.Cursor == "" || page.Skipped == 0 {
 		t.Errorf("the first page is %+v, %v", page, err)
 	}
-	metrics := string(get("/metrics"))
-	for _, want := range []string{fmt.Sprintln("dynamo_range_skipped_rows_total", page.Skipped), fmt.Sprintln("dynamo_partition_keys_max", len(all))} {
-		if !strings.Contains(metrics, want) {
-			t.Errorf("the metrics lack %q", want)
-		}
-	}
+	awaitMetrics(t, n, fmt.Sprintln("dynamo_range_skipped_rows_total", page.Skipped), fmt.Sprintln("dynamo_partition_keys_max", len(all)))
 	wantRange(t, c, store.Range{Limit: 1}, all[len(all)-1:], store.WithCursor(&page.Cursor))
 }
 

@@ -137,15 +137,14 @@ func TestMetricsOfRangesAndWatches(t *testing.T) {
 	for range 28 {
 		openLines(t, n, "/v1/watch/c")
 	}
-	_, metrics := scrape(t, n)
+	var lines []string
 	for _, want := range []string{
 		`watchers{kind="watch"} 27`, "watchers_refused_total 1", "watch_resets_total 0",
 		`requests_total{op="range",status="ok"} 1`, `request_duration_seconds_count{op="range"} 1`,
 	} {
-		if !strings.Contains(metrics, "dynamo_"+want+"\n") {
-			t.Errorf("the metrics lack %s", want)
-		}
+		lines = append(lines, "dynamo_"+want+"\n")
 	}
+	metrics := awaitMetrics(t, n, lines...)
 	if strings.Contains(metrics, `dynamo_request_steps_total{op="watch",status="ok"} 0`) {
 		t.Error("no step of a watch was counted")
 	}
