@@ -4,6 +4,7 @@ package library
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // gather returns the metrics from the collector of a node.
@@ -71,6 +73,21 @@ func scrape(t *testing.T, n *dynamo.Node) (status int, body string) {
 	return r.StatusCode, string(all)
 }
 
+// awaitMetrics waits until /metrics has all texts. A single scrape has the previous counters of a shard that is slow.
+func awaitMetrics(t *testing.T, n *dynamo.Node, texts ...string) (body string) {
+	t.Helper()
+	eventually.Succeeds(t, "the metrics", func() error {
+		_, body = scrape(t, n)
+		for _, text := range texts {
+			if !strings.Contains(body, text) {
+				return fmt.Errorf("/metrics has no %q", text)
+			}
+		}
+		return nil
+	})
+	return body
+}
+
 // /metrics has the metrics of the node's collector and those of the process, in the text format.
 func TestMetricsEndpoint(t *testing.T) {
 	t.Parallel()
@@ -85,17 +102,13 @@ func TestMetricsEndpoint(t *testing.T) {
 			t.Errorf("/metrics has no %s", f.GetName())
 		}
 	}
-	for _, want := range []string{
+	awaitMetrics(t, nodes[0],
 		"\ngo_goroutines ", "\nprocess_open_fds ",
 		"\ndynamo_requests_total{op=\"put\",status=\"ok\"} 1\n",
 		"\ndynamo_requests_total{op=\"delete\",status=\"clock_too_long\"} 0\n",
 		"\ndynamo_request_duration_seconds_bucket{op=\"put\",le=\"+Inf\"} 1\n",
 		"\ndynamo_request_duration_seconds_count{op=\"delete\"} 0\n",
-	} {
-		if !strings.Contains(body, want) {
-			t.Errorf("/metrics has no %q", want)
-		}
-	}
+	)
 }
 
 // All nodes of a process have the same metrics of the process.
@@ -124,25 +137,23 @@ func TestMetricsOfConnections(t *testing.T) {
 	c.MaxConnections = 2
 	c.Logger = slog.New(droppingHandler{slog.DiscardHandler})
 	n := startCluster(t, 1, c)[0]
+	// A connection counts as idle only after its answer is sent. Until one does, the node refuses the third client, and
+	// counts that connection as closed too.
+	refused := 0.0
 	for range 3 {
 		client := &http.Client{Transport: &http.Transport{}}
 		t.Cleanup(client.CloseIdleConnections)
-		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+"/health", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := client.Do(q)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, r.Body); err != nil {
-			t.Fatal(err)
-		}
-		_ = r.Body.Close()
+		eventually.Succeeds(t, "the node to accept a client", func() error {
+			_, err := fetch(t, client, "http://"+n.Addr()+"/health")
+			if err != nil {
+				refused++
+			}
+			return err
+		})
 	}
 	for name, want := range map[string]float64{
 		"dynamo_client_connections": 2, "dynamo_client_connections_limit": 2,
-		"dynamo_client_connections_closed_total": 1, "dynamo_log_dropped_total": 3,
+		"dynamo_client_connections_closed_total": 1 + refused, "dynamo_log_dropped_total": 3,
 	} {
 		if got := value(t, n, name, ""); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
