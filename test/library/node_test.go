@@ -658,7 +658,7 @@ func TestContextEndsRequests(t *testing.T) {
 func TestReportQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
-	var put, get, failed dynamo.QuorumMet
+	var put, get dynamo.QuorumMet
 	if _, err := nodes[0].Put(t.Context(), "k", []byte("v"), nil, dynamo.ReportQuorum(&put)); err != nil {
 		t.Fatal(err)
 	}
@@ -670,11 +670,16 @@ func TestReportQuorum(t *testing.T) {
 	if put != want || get != want || res.Quorum != want {
 		t.Errorf("the quorum of the put is %+v, and that of the get %+v and %+v; want %+v", put, get, res.Quorum, want)
 	}
-	if err := nodes[2].Stop(); err != nil {
-		t.Fatal(err)
-	}
-	_, err = nodes[0].Put(t.Context(), "k", []byte("v"), res.Context, dynamo.WithW(3), dynamo.ReportQuorum(&failed))
-	if err == nil || failed.Replicas != 2 || failed.Required != 3 {
-		t.Errorf("a put that needs a stopped node: %v, %+v", err, failed)
-	}
+}
+
+// The third node is silent instead of stopped. Otherwise the put could fail before the others have answered.
+func TestVirtualReportQuorumOfFailure(t *testing.T) {
+	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {
+		l.split(2)
+		var met dynamo.QuorumMet
+		_, err := l.hosts[0].node.Put(t.Context(), "k", []byte("v"), nil, dynamo.WithW(3), dynamo.ReportQuorum(&met))
+		if err == nil || met.Replicas != 2 || met.Required != 3 {
+			t.Errorf("a put that needs a silent node: %v, %+v", err, met)
+		}
+	})
 }
