@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // largeMap is a map with the fields "0", "1" and so on, at three owners.
@@ -94,7 +95,7 @@ func (m largeMap) costOf(fields int, request func(field int) core.Request) jobCo
 
 // TestCostOfLargeKeys has the same limits for a map with 200 fields and one with 10,000.
 func TestCostOfLargeKeys(t *testing.T) {
-	for _, fields := range []int{200, types.MaxFields} {
+	for _, fields := range long.Or([]int{200, types.MaxFields}, []int{200}) {
 		m := newLargeMap(t, fields)
 		for _, job := range []struct {
 			name    string

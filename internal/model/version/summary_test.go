@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // summarizer is an owner of a large key. It keeps the whole set beside the Mutable, as a twin.
@@ -111,7 +112,7 @@ func exchangeSummaries(t *testing.T, rng *rand.Rand, steps, withFaults int) (las
 
 // A summary gives the merge of the whole sets, or is refused. That happens only because of faults, and ends soon after them.
 func TestSummariesMergeLikeWholeSets(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range long.Or[uint64](20, 4) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		if last := exchangeSummaries(t, rng, 3000, 0); last >= 0 {
 			t.Errorf("seed %d: a summary is refused at step %d, without any fault", seed, last)

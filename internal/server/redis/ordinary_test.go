@@ -49,7 +49,7 @@ func TestTransactionsAsInDatabase1(t *testing.T) {
 	ordinary, guarded := connect(t, addr), connect(t, addr)
 	guarded.want("+OK", "SELECT", "1")
 	rng, soon := rand.New(rand.NewPCG(1, 2)), time.Now().Add(time.Hour).Unix()
-	for range 1500 {
+	for range long.Or(1500, 400) {
 		commands := []string{"GET k", "SMEMBERS k", "HGETALL k", "EXPIRETIME k"} // what the previous transaction has stored
 		for range 1 + rng.IntN(4) {
 			command := drawCommand(rng, soon)
@@ -77,7 +77,7 @@ func TestLargeKeysAsInDatabase1(t *testing.T) {
 		"hash": "HSET hash $name 5|HINCRBY hash $name 2|HSETNX hash $name x|HDEL hash $name|HGET hash $name|HMGET hash $name 0|HLEN hash",
 	} {
 		rng, choices := rand.New(rand.NewPCG(1, 2)), strings.Split(all+common, "|")
-		for range 1500 {
+		for range long.Or(1500, 400) {
 			commands := make([]string, 1+rng.IntN(3))
 			for i := range commands {
 				arguments := strings.NewReplacer("$key", key, "$name", fmt.Sprint(rng.IntN(95)), "$time", fmt.Sprint(soon+rng.Int64N(9)))
