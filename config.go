@@ -309,7 +309,7 @@ type AdmissionConfig struct {
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64
 	// Share of its time for which each shard and each compaction may do background work beside
-	// clients, between 0.01 and 1, or 0 (the default) (default 0.2).
+	// clients, between 0.01 and 1, or 0 (a fifth) (default 0.2).
 	//
 	// A higher share makes refills and backups faster, and the requests beside them slower.
 	TimeShare float64

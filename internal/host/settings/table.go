@@ -186,7 +186,7 @@ func background() []Setting {
 			"number of latest requests for the p99 latency, %s"),
 		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("no limit", atLeast(int64(MinSlotBytes))),
 			"limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an equal share, which must be %s"),
-		setting("Admission.TimeShare", "admission-time-share", slots.TimeShare, orZero("the default", between(0.01, 1.0)),
+		setting("Admission.TimeShare", "admission-time-share", slots.TimeShare, orZero("a fifth", between(0.01, 1.0)),
 			"share of its time for which each shard and each compaction may do background work beside clients, %s"),
 
 		setting("Room.Enabled", "room-enabled", true, nil,

@@ -45,7 +45,7 @@ const (
 type excuseTerms struct {
 	name       string
 	what, when string // to which it is confined
-	sentence   string // how docs/guarantees.md tells users of it, without the targets of links
+	sentence   string // how docs/guarantees.md or docs/upgrade.md tells users of it, without the targets of links
 }
 
 // excuses returns the table of all excuses.

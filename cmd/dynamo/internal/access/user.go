@@ -27,7 +27,7 @@ file to all nodes. They read it again when it changes.
 Each line has a name, the hash of the secret and the rights:
 
   read    get and list keys; a backup needs read for all keys
-  write   put and delete keys; a restore needs read and write for all keys
+  write   put and delete keys; a restore needs read and write for its keys
   admin   explain keys; changing the cluster needs admin for all keys
 
 A right is for all keys, or for those with prefixes, as in read=cart/,user/.
