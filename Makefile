@@ -49,7 +49,7 @@ build: ## build bin/dynamo
 
 .PHONY: test
 test: ## the quick tests, which need only Go and git
-	@GOGC=400 $(GO) test -vet=off ./...
+	@$(GO) test -vet=off ./...
 
 .PHONY: slowest
 slowest: ## run the quick tests again, and list the ten slowest packages and tests
