@@ -22,10 +22,13 @@ type Chart struct {
 const (
 	width, height   = 960, 600
 	left, right     = 74, 24 // margins, with the labels of the vertical axes
+	marksTop        = 33
 	ratesTop        = 84
 	ratesBottom     = 284
 	latenciesTop    = 334
 	latenciesBottom = 540
+	lineHeight      = 13
+	letterWidth     = 6.6 // on average
 )
 
 // These colours also differ for colour-blind people.
@@ -178,7 +181,7 @@ func (d *drawing) drawSeries(top float64, title string, lines []series, y func(f
 	at := float64(width - right)
 	for _, l := range slices.Backward(lines) {
 		d.text(at, top-10, "end", ink, "", l.name)
-		at -= 6.6*float64(len(l.name)) + 6
+		at -= letterWidth*float64(len(l.name)) + 6
 		d.line(at-18, top-14, at, top-14, l.colour, `stroke-width="3"`)
 		at -= 32
 	}
@@ -204,13 +207,21 @@ func (d *drawing) drawCurve(l series, y func(float64) float64) {
 // drawMarks draws a vertical line with a label for each mark. The labels alternate between two
 // heights, so that neighbours do not overlap.
 func (d *drawing) drawMarks(marks []bench.Mark) {
+	const dashed, gap = `stroke-dasharray="4 3"`, 4
 	for i, m := range marks {
 		x := d.x(m.Seconds)
-		d.line(x, 44, x, latenciesBottom, red, `stroke-dasharray="4 3"`)
-		anchor, shift := "start", 4.0
-		if x > width-160 {
-			anchor, shift = "end", -4
+		top := marksTop + lineHeight*float64(i%2)
+		d.line(x, top, x, top+lineHeight, red, "")
+
+		// The line has gaps for the other labels, and for the titles and legends of the panels.
+		d.line(x, ratesTop, x, ratesBottom, red, dashed)
+		d.line(x, latenciesTop, x, latenciesBottom, red, dashed)
+
+		baseline := top + lineHeight - 3
+		if x+gap+letterWidth*float64(len(m.Name)) > width {
+			d.text(x-gap, baseline, "end", red, "", m.Name)
+		} else {
+			d.text(x+gap, baseline, "start", red, "", m.Name)
 		}
-		d.text(x+shift, 54+13*float64(i%2), anchor, red, "", m.Name)
 	}
 }
