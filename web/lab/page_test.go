@@ -79,6 +79,7 @@ func (p page) checkMachines() {
 	p.choose("clock", "4h")
 	p.WaitText(node("n2"), "clock 4h")
 	p.choose("clock", "0s")
+	p.WaitText(latestAction, "wrong by 0s") // this change replaces the buttons, and a click at that moment would be lost
 	p.press("#slow")
 	p.WaitText(node("n2"), "slow disk")
 	p.press("#slow")
