@@ -76,10 +76,11 @@ func (p page) checkMachines() {
 	p.press("#pause")
 	p.WaitText(node("n2"), "paused")
 	p.press("#play")
+	// The end of the pause replaces the node's buttons, and a click at that moment would be lost.
+	p.Wait(fmt.Sprintf(`!document.querySelector(%q).textContent.includes("paused")`, node("n2")))
 	p.choose("clock", "4h")
 	p.WaitText(node("n2"), "clock 4h")
 	p.choose("clock", "0s")
-	p.WaitText(latestAction, "wrong by 0s") // this change replaces the buttons, and a click at that moment would be lost
 	p.press("#slow")
 	p.WaitText(node("n2"), "slow disk")
 	p.press("#slow")
