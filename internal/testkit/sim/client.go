@@ -490,12 +490,12 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 		w.trace.printf(w.now, "%v join: %v %s", p.id, r.Result.Code, r.Detail)
 		return
 	}
-	if withGuarded && r.Request.Guarded != nil {
-		w.guarded.handleReply(p, r)
+	if r.Request.To != nil { // a watcher or a scenario judges the reply itself
+		r.Request.To.Take(r)
 		return
 	}
-	if withRows && r.Request.To != nil { // that of a watcher
-		r.Request.To.Take(r)
+	if withGuarded && r.Request.Guarded != nil {
+		w.guarded.handleReply(p, r)
 		return
 	}
 	if r.Request.Op == core.OpChange {

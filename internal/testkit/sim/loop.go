@@ -151,7 +151,7 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		switch {
 		case p.stopping && l.shard != nil:
 			out.Replies = append(out.Replies, core.Reply{Request: in, Result: core.NotExecuted(core.CodeStopped)})
-		case in.Guarded != nil:
+		case in.Guarded != nil && in.To == nil:
 			w.guarded.submit(p, l, now, in)
 		default:
 			l.machine.Submit(now, in, out)

@@ -273,6 +273,9 @@ func (w *world) options(p *process) node.Options {
 	if p.lostDisk.seeds != nil {
 		o.Seeds = p.lostDisk.seeds
 	}
+	if w.configure != nil {
+		w.configure(p, &o)
+	}
 	return o
 }
 

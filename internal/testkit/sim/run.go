@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -25,6 +26,8 @@ type world struct {
 	watch func(Message) // gets each message that is sent; may be nil
 	// hold lets a scenario delay a message between nodes, or lose it by returning core.Never; nil: none is held.
 	hold func(e *core.Envelope) time.Duration
+	// configure lets a scenario change the options of each starting process; may be nil.
+	configure func(p *process, o *node.Options)
 
 	startedNodes int    // the first ones of nodes
 	cluster      uint64 // ID of the first node's cluster, which all others join

@@ -20,14 +20,14 @@ type UpgradeStats struct {
 // agreementTimeout is how long members may need to agree on the newest format by themselves: ten minutes, and a vote.
 const agreementTimeout = 12 * time.Minute
 
-// WithUpgrade lets the cluster of a plan begin with the format of release 0.2 to 0.6. Today's code cannot act like release 0.1, which
+// WithUpgrade lets the cluster of a plan begin with the format of release 0.2 to 0.7. Today's code cannot act like release 0.1, which
 // has no decisions. Plans in which no process may end stay as they are.
 func (p *Plan) WithUpgrade() *Plan {
 	if p.HintsOnly {
 		return p
 	}
 	rng := core.Stream(p.Seed, "sim/upgrade")
-	p.FirstFormat = pick(rng, core.FormatTypes, core.FormatGuarded, core.FormatRows, core.FormatDifferences, core.FormatSummaries)
+	p.FirstFormat = pick(rng, core.FormatTypes, core.FormatGuarded, core.FormatRows, core.FormatDifferences, core.FormatSummaries, core.FormatLines)
 	at, pause := drawTime(rng, p.Length/4), pick(rng, 10*time.Second, p.Length/20)
 	for _, i := range rng.Perm(p.Nodes) {
 		at += drawTime(rng, pause)
