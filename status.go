@@ -38,8 +38,10 @@ type Status struct {
 	// SetAside has the folders with data that this node has set aside, because its disk was an old copy or was removed from
 	// the cluster. They may have the only copy of some writes.
 	SetAside []string
+	// Provisional means that this node has a new disk, which may have joined through a node that was removed.
+	Provisional bool
 	// Unverified means that this node's disk may be an old copy, so that the node takes no part in the removal of deleted keys.
-	// Untrusted has the members with which it exchanges no data, because its disk or theirs may be an old copy.
+	// Untrusted has the members with which it exchanges no data, because its disk or theirs may have deleted values.
 	Unverified bool
 	Untrusted  []string
 	// UnderReplicated means that the cluster has fewer than N nodes to store a key.
@@ -286,7 +288,7 @@ func statusOf(st core.ClusterStatus) Status {
 			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
-		Unverified: s.Unverified, Untrusted: s.Untrusted, VotersLost: s.VotersLost, OtherLine: s.OtherLine,
+		Provisional: s.Provisional, Unverified: s.Unverified, Untrusted: s.Untrusted, VotersLost: s.VotersLost, OtherLine: s.OtherLine,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
 		Replication: replicationOf(s.Replication), Drain: drainOf(s.Drain),
 		Hints: Hints{

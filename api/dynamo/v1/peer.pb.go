@@ -6276,6 +6276,10 @@ type GossipState struct {
 	Remembers uint64 `protobuf:"varint,15,opt,name=remembers,proto3" json:"remembers,omitempty"`
 	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it, and ignore it.
 	Unverified bool `protobuf:"varint,25,opt,name=unverified,proto3" json:"unverified,omitempty"`
+	// The instances of the disks whose data the sender may have taken. Empty unless the sender's disk is provisional.
+	Sources []uint64 `protobuf:"fixed64,27,rep,packed,name=sources,proto3" json:"sources,omitempty"`
+	// Tells a new disk that the sender is in contact with a majority of the voters.
+	Vouches bool `protobuf:"varint,28,opt,name=vouches,proto3" json:"vouches,omitempty"`
 	// Voted is the highest number of a vote of the receiver that the sender knows, or 0.
 	Voted uint64 `protobuf:"fixed64,24,opt,name=voted,proto3" json:"voted,omitempty"`
 	// Format is the newest format that the sender reads. 0 means format 1.
@@ -6387,6 +6391,20 @@ func (x *GossipState) GetRemembers() uint64 {
 func (x *GossipState) GetUnverified() bool {
 	if x != nil {
 		return x.Unverified
+	}
+	return false
+}
+
+func (x *GossipState) GetSources() []uint64 {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *GossipState) GetVouches() bool {
+	if x != nil {
+		return x.Vouches
 	}
 	return false
 }
@@ -6765,6 +6783,8 @@ type Member struct {
 	Comparing bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Disk_hangs says that the member's disk does not answer, so that it counts as dead. Older releases ignore it.
 	DiskHangs bool `protobuf:"varint,26,opt,name=disk_hangs,json=diskHangs,proto3" json:"disk_hangs,omitempty"`
+	// It runs in memory, is not filled, finds all voters lost, and reaches all members and seeds.
+	AcceptsLoss bool `protobuf:"varint,30,opt,name=accepts_loss,json=acceptsLoss,proto3" json:"accepts_loss,omitempty"`
 	// Redis_addr is the host:port for clients of Redis, or empty if that is addr. Older releases ignore it and the next two fields.
 	RedisAddr string `protobuf:"bytes,27,opt,name=redis_addr,json=redisAddr,proto3" json:"redis_addr,omitempty"`
 	// Redis_readiness says whether Sentinel may name the member: 0 not known, 1 it does not serve, 2 it has no quorum,
@@ -6984,6 +7004,13 @@ func (x *Member) GetComparing() bool {
 func (x *Member) GetDiskHangs() bool {
 	if x != nil {
 		return x.DiskHangs
+	}
+	return false
+}
+
+func (x *Member) GetAcceptsLoss() bool {
+	if x != nil {
+		return x.AcceptsLoss
 	}
 	return false
 }
@@ -7771,7 +7798,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +
-	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\x84\x05\n" +
+	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xb8\x05\n" +
 	"\vGossipState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.dynamo.v1.MemberR\amembers\x12\x18\n" +
@@ -7782,7 +7809,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tremembers\x18\x0f \x01(\x04R\tremembers\x12\x1e\n" +
 	"\n" +
 	"unverified\x18\x19 \x01(\bR\n" +
-	"unverified\x12\x14\n" +
+	"unverified\x12\x18\n" +
+	"\asources\x18\x1b \x03(\x06R\asources\x12\x18\n" +
+	"\avouches\x18\x1c \x01(\bR\avouches\x12\x14\n" +
 	"\x05voted\x18\x18 \x01(\x06R\x05voted\x12\x16\n" +
 	"\x06format\x18\x10 \x01(\rR\x06format\x12\x18\n" +
 	"\abuckets\x18\x05 \x01(\rR\abuckets\x12'\n" +
@@ -7815,7 +7844,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xe7\x06\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\x8a\a\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7846,7 +7875,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05lacks\x18\x18 \x01(\x04R\x05lacks\x12\x1c\n" +
 	"\tcomparing\x18\x19 \x01(\bR\tcomparing\x12\x1d\n" +
 	"\n" +
-	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\x12\x1d\n" +
+	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\x12!\n" +
+	"\faccepts_loss\x18\x1e \x01(\bR\vacceptsLoss\x12\x1d\n" +
 	"\n" +
 	"redis_addr\x18\x1b \x01(\tR\tredisAddr\x12'\n" +
 	"\x0fredis_readiness\x18\x1c \x01(\rR\x0eredisReadiness\x12#\n" +

@@ -219,6 +219,9 @@ func (r *Runtime) logVoters(before, after *core.ClusterStatus) {
 	if after.VotersLost && !before.VotersLost {
 		r.logger.Warn("all voters that this node knows have lost their disks; it waits for further members, or for dynamo layout accept-loss")
 	}
+	if before.VotersLost && !slices.Equal(before.Decisions.Line, after.Decisions.Line) {
+		r.logger.Warn("the cluster has accepted the loss of all voters, and continues with the data that is left")
+	}
 	if len(after.OtherLine) > len(before.OtherLine) {
 		r.logger.Error("some nodes follow another line of decisions, so there are two clusters", "nodes", after.OtherLine)
 	}

@@ -152,6 +152,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 	p.Engine = engine
 	s.listAside()
 	o.Node.HasSetAside = len(s.SetAside()) > 0
+	o.Node.InMemory = s.options.Storage.Engine == "memory"
 	if p.kept != nil {
 		o.Node.Kept = p.kept.Lost
 	}

@@ -166,6 +166,9 @@ func (s *Service) restart(p *Parts, reason error) error {
 			seeds = append(seeds, m.Addr)
 		}
 	}
+	if removed, ok := errors.AsType[*core.RemovedSourceError](reason); ok {
+		seeds = []string{removed.Informant}
+	}
 	if err := p.stopInTime(); err != nil && !damaged { // a failed engine returns its failure
 		return fmt.Errorf("stop the node to restart it: %w", err)
 	}

@@ -36,7 +36,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 		code = core.CodeUnsupported
 	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
 		code = core.CodeQuorum
-	case c.view.VotersLost, r.ownsRead() && r.lacksConfirmedOwners():
+	case !c.view.MayRelyOnMembers(), r.ownsRead() && r.lacksConfirmedOwners():
 		// These may not be the present owners. The client writes key by key, with its own quorum.
 		code = core.CodeQuorum
 	default:

@@ -137,7 +137,7 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 		// A member keeps damaged records, which may have the version. Its client must not be told that the value is gone.
 		s.complete = false
 	}
-	if r.c.view.VotersLost {
+	if !r.c.view.MayRelyOnMembers() {
 		// This node may know only the members of an outdated layout, and the version may be at the others.
 		s.complete = false
 	}

@@ -58,13 +58,7 @@ func (r *request) layouts() []*ring.Layout {
 
 // lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it.
 func (r *request) lacksConfirmedOwners() bool {
-	view := r.c.view
-	acknowledgesAlone := view.Unadmitted && view.ReadLayout().WriteQuorum(r.c.config.W) == 1
-
-	// New disks have forgotten the later layouts, so none of them would refuse an outdated one. They would acknowledge
-	// the write, and a strict read of the real owners would miss it.
-	mayBeOutdated := view.VotersLost || acknowledgesAlone
-	return !r.rule.Sloppy && mayBeOutdated && !r.c.local.IsFilled(r.partition)
+	return !r.rule.Sloppy && !r.c.view.MayWriteStrictlyUnfilled(r.c.config.W) && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

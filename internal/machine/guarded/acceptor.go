@@ -253,7 +253,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		return
 	}
 	t, votes := m.tenure(e.Partition, out)
-	salvages := g.Forced && m.view.Acceptor != 0 && !g.Live[0].Owns(m.disk(), e.Partition) && !m.hasSources(e.Partition)
+	salvages := g.Forced && m.view.MayVoteOnGuardedKeys() && !g.Live[0].Owns(m.disk(), e.Partition) && !m.hasSources(e.Partition)
 	if !votes && !salvages {
 		m.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return

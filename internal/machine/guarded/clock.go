@@ -34,7 +34,9 @@ type clockWrite struct{ batch, number uint64 }
 func (m *Machine) clockAt(now core.Now) core.VoteClock { return m.view.Votes.After(now.Steady()) }
 
 // storesClock reports whether the clock is written. The doctor of older releases would take its record for damage.
-func (m *Machine) storesClock() bool { return m.view.Agreed >= core.FormatAges && m.view.Acceptor != 0 }
+func (m *Machine) storesClock() bool {
+	return m.view.Agreed >= core.FormatAges && m.view.MayVoteOnGuardedKeys()
+}
 
 // saveClock adds the clock to the present batch, once.
 func (m *Machine) saveClock(now core.Now, out *core.Out) {

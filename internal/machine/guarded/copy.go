@@ -88,8 +88,18 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	g := m.view.Guard
 	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
 	m.start(c)
-	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live[:1], question, core.MaxGuardedStateBytes, c.fails, out))
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, c.sourceGroups(), question, core.MaxGuardedStateBytes, c.fails, out))
 	c.settle(now, out)
+}
+
+// sourceGroups returns the groups whose owners are asked for the present page.
+func (c *copier) sourceGroups() []*decision.Group {
+	g := c.m.view.Guard
+	if g.Forced && !c.m.hasSources(c.partition) {
+		// The disks may have been lost during a change of the owners. A next owner can then have the last copy of a value.
+		return g.Live
+	}
+	return g.Live[:1]
 }
 
 // settle stores the page when enough old owners have answered.

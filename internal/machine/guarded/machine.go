@@ -130,7 +130,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	if v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor {
 		return
 	}
-	if m.damaged != 0 && v.Acceptor != 0 && v.Acceptor != m.damaged { // the lost records are void now
+	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
 		for _, key := range m.records.damaged {
 			m.records.put(key, nil, out)
 		}

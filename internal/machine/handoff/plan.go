@@ -53,12 +53,12 @@ func (q *puller) wantedPull(p ring.Partition, out *core.Out) *pull {
 	gains := nextOwner && (!owns || q.mustCatchUp(from, newest))
 
 	outdated := gains && !owns && stored.Gain != newest.Name() // the record is from an earlier time as owner
-	needless := !gains && (!q.view.Joined || !q.Owns(p))
+	needless := !gains && (!q.view.MustCopyPartitions() || !q.Owns(p))
 	if outdated || needless {
 		q.removeProgress(p, out)
 		stored = progress{}
 	}
-	filled := stored.Filled || !q.view.Joined
+	filled := stored.Filled || !q.view.MustCopyPartitions()
 	q.local.SetFilled(p, filled)
 	wanted := &pull{shard: q.shard, puller: q, partition: p, from: from, refill: owns && !filled}
 	if gains {

@@ -117,12 +117,9 @@ func (p *pull) advance() (complete bool) {
 
 // awaitsAdmission reports whether a refill that has read all its sources must wait until the voters admit this disk.
 func (p *pull) awaitsAdmission() bool {
-	if !p.refill || !p.view.Unadmitted || p.hasEnoughFilled() {
+	if !p.refill || p.view.MayEndIncompleteRefill() || p.hasEnoughFilled() {
 		return false
 	}
-	// Without enough filled sources, either the data is lost or the layout is outdated: the disk may have joined through a member
-	// that has not heard of the present owners. If it counted as filled then, strict reads would miss their keys.
-	//
 	// A datacentre that has lost all its disks has no voters, and gets its data from another one. That is not enough if the layout
 	// has no other member: nobody has then confirmed that more than one disk is lost.
 	rebuildsDatacentre := p.countFilled(replicaOfOtherDatacentre) > 0 && len(p.from.Members()) > 1

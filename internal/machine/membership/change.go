@@ -14,20 +14,8 @@ import (
 func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 	m.gossip.DetectStall(now)
 	st := m.Status()
-	c := voting.Change{Request: q, AcceptsLoss: q.Change.Kind == core.AcceptLoss && st.VotersLost}
-	for _, n := range q.Change.Nodes {
-		if rec, ok := m.roster.Record(n); ok && (q.Change.Kind == core.RemoveNodes || q.Change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && q.Change.Force {
-			c.Lost = append(c.Lost, rec.Disk())
-		}
-	}
-	c.Apply = func(s decision.State) (decision.State, []string, string) {
-		if q.Change.Kind == core.AcceptLoss { // the next owners may not be decided yet
-			if next := m.guarding.Next(0); next != nil {
-				s = m.guarding.Change(next)(s)
-			}
-		}
-		return operator.Apply(&st, now.Wall, q.Change, s)
-	}
+	c := m.votingChange(now, &st, q.Change)
+	c.Request = q
 	refuse := func(code core.Code, why string) {
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
 	}
@@ -52,4 +40,23 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		m.voting.Add(now, c, out)
 	}
 	m.finishStep(now, out)
+}
+
+// votingChange returns a change as the voters decide on it.
+func (m *Machine) votingChange(now core.Now, st *core.ClusterStatus, change *core.Change) voting.Change {
+	c := voting.Change{AcceptsLoss: change.Kind == core.AcceptLoss && st.VotersLost}
+	for _, n := range change.Nodes {
+		if rec, ok := m.roster.Record(n); ok && (change.Kind == core.RemoveNodes || change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && change.Force {
+			c.Lost = append(c.Lost, rec.Disk())
+		}
+	}
+	c.Apply = func(s decision.State) (decision.State, []string, string) {
+		if change.Kind == core.AcceptLoss { // the next owners may not be decided yet
+			if next := m.guarding.Next(0); next != nil {
+				s = m.guarding.Change(next)(s)
+			}
+		}
+		return operator.Apply(st, now.Wall, change, s)
+	}
+	return c
 }

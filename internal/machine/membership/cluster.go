@@ -49,11 +49,14 @@ func (m *Machine) advanceFounding(now core.Now, out *core.Out) {
 }
 
 // joinCluster replaces this node's cluster with the one in a seed's answer.
-func (m *Machine) joinCluster(now core.Now, state *core.GossipState) {
+func (m *Machine) joinCluster(now core.Now, seed *core.Member, state *core.GossipState) {
 	m.topology.Join(state)
 	m.roster.Join(now, state)
 	m.forgetCluster(now, state.Remembers)
 	m.filling.Reset(!m.topology.Forming())
+	if !m.topology.Forming() {
+		m.disk.JoinThrough(now, seed, state)
+	}
 	m.health.JudgeClock(now)
 	m.gossip.Schedule(now)
 	if m.topology.LacksDatacentre() {

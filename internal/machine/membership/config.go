@@ -90,6 +90,8 @@ type Config struct {
 	ForceServe bool
 	// HasSetAside says that the data directory has data that the node has set aside.
 	HasSetAside bool
+	// InMemory says that the node loses its data whenever it stops.
+	InMemory bool
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.

@@ -132,10 +132,12 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.advanceFounding(now, out)
 	m.planner.Plan(now, m.disk.Confirmed)
 	if m.roster.CanSend() {
+		m.recoverInMemory(now, out)
 		m.upkeep.Advance(now)
 		m.voting.Advance(now, &m.upkeep.Wanted, out)
 	}
 	m.advanceAdmission()
+	m.advanceSources(now)
 	m.joiner.FinishJoins(now, out)
 	m.disk.Advance(now, m.guarding.Newest.Guard != nil)
 	m.persist(now, out)

@@ -30,6 +30,7 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		m.batches.stamp = batch
 	}
 	m.disk.WriteVoted(now, out)
+	m.disk.WriteSources(out)
 	members := w.members.Update(m.roster.Revision.Stored)
 	if members && inCluster {
 		stored.Write(out, stored.MembersRecord, stored.EncodeMembers(m.roster.All()))
@@ -120,6 +121,7 @@ func (m *Machine) Restore(now core.Now, out *core.Out) {
 		m.topology.SetLayouts(m.topology.Layouts)
 		m.disk.StampSoon(now)
 		m.disk.WriteVotedSoon()
+		m.disk.WriteSourcesSoon()
 		m.written.decisions.Forget()
 		if m.filling.Disk != (stored.Fill{}) {
 			m.written.fill.Forget()

@@ -14,6 +14,9 @@ import (
 func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	m.gossip.DetectStall(now)
 	switch {
+	case out.Failed != nil:
+		// An earlier message of this batch has stopped the node. A later one must not clear the failure.
+		return
 	case !m.roster.CanSend():
 		// This node's identity is not durable yet, so it must not answer. The sender
 		// tries again.
@@ -87,6 +90,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		}
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
+	case m.refuseSources(now, e, &sender, state, out):
 	default:
 		m.mergeState(now, e, state, sender, out)
 		if m.roster.CanSend() { // false if the request has raised this node's incarnation
@@ -112,12 +116,13 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 		m.refuseOtherLine(&sender, state)
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
+	case state.Cluster == m.roster.Cluster && m.refuseSources(now, e, &sender, state, out):
 	case state.Cluster == m.roster.Cluster:
 		if p := m.mergeState(now, e, state, sender, out); p != nil {
 			m.gossip.HandleAnswer(now, p, e, &state.Digest, out)
 		}
 	case m.joiner.HandleOtherCluster(now, e, &sender, state, wasForeign, out):
-		m.joinCluster(now, state)
+		m.joinCluster(now, &sender, state)
 	}
 }
 
@@ -138,6 +143,9 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	foreign, own := sender.HomeID != t.HomeID, state.DatacentreID == t.HomeID
 	if !foreign && !t.PlausibleStamp(e.Stamp) {
 		m.counters.Invalid++
+		return nil
+	}
+	if out.Failed = m.checkOwnSources(&sender, state); out.Failed != nil {
 		return nil
 	}
 	if own {
@@ -163,6 +171,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	answers := e.Reply && m.gossip.IsOwn(e)
 	m.disk.HandleStamps(now, p, e, answers, state, out)
 	out.Failed = m.judgeOldDisk(out.Failed, e, &sender, state)
+	m.disk.HandleSources(now, &sender, answers, state)
 	if answers {
 		m.disk.HandleVoted(p, state.Voted)
 	}

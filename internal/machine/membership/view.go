@@ -30,9 +30,10 @@ func (m *Machine) View() *core.View {
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Unadmitted: !m.admission.admitted, VotersLost: m.admission.votersLost,
-		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
-		Drain:      m.drain.durable,
-		Unverified: !m.disk.Verified, Untrusted: m.disk.Untrusted(),
+		Superseded:  t.Decisions.HasReplaced(t.Published.Newest().Name()),
+		Drain:       m.drain.durable,
+		Provisional: m.disk.IsProvisional(),
+		Unverified:  !m.disk.Verified, Untrusted: m.disk.Untrusted(),
 		Peers: make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
@@ -105,6 +106,7 @@ func (m *Machine) Status() core.ClusterStatus {
 	s.OtherLine = m.topology.OtherLine()
 	s.Members = m.memberStatuses()
 	s.Unverified, s.Untrusted = !m.disk.Verified, m.disk.Untrusted()
+	s.Provisional = m.disk.IsProvisional()
 	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)
 	s.Blocking = m.planner.Blocking()
 	if newest := m.topology.Published.Newest(); newest != nil {

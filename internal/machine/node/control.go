@@ -55,6 +55,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		Format:         o.Format,
 		ForceServe:     o.ForceServe,
 		HasSetAside:    o.HasSetAside,
+		InMemory:       o.InMemory,
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,
 		Kept:           o.Kept,

@@ -90,11 +90,7 @@ func (rm *Remover) mayRegainVersions(p ring.Partition) bool {
 
 	// A salvage may restore the value from the records that were kept after disk damage (scenario reap-beside-kept).
 	keeps := rm.view.Kept.Touches(rm.layout, p)
-
-	// Peers get no new stamps of a disk that is not verified. So they could not recognize a snapshot from before the
-	// delete as an old copy (scenario reap-unverified).
-	unverified := rm.view.Unverified
-	return refills || keeps || unverified
+	return refills || keeps || !rm.view.MayRemoveTombstones()
 }
 
 // track begins a track, or returns its changes. k is the track of this round, or nil.

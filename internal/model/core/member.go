@@ -84,6 +84,8 @@ type Member struct {
 	Delivered   bool      // it stores nothing for others: no hints and no unowned keys
 	Stopped     bool      // the process has announced its end
 	DiskHangs   bool      // its disk does not answer, so peers count it as dead
+	// AcceptsLoss says that it runs in memory, is not filled, finds all voters lost, and reaches all members and seeds.
+	AcceptsLoss bool
 	// Renewed is a random number with which the member votes on guarded keys in place of Instance, because its disk has lost
 	// votes; 0: it has lost none.
 	Renewed uint64
@@ -151,6 +153,9 @@ func (l LayoutState) Reading() *ring.Layout {
 	return l.Live[0]
 }
 
+// MaxSources limits GossipState.Sources.
+const MaxSources = id.MaxMembers
+
 // GossipState is the content of a Gossip or GossipReply.
 type GossipState struct {
 	Cluster uint64
@@ -163,6 +168,11 @@ type GossipState struct {
 	DiskStamp, Remembers uint64
 	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it.
 	Unverified bool
+	// Sources has the instances of the disks whose data the sender may have taken, at most MaxSources. It is empty unless the
+	// sender's disk is provisional.
+	Sources []uint64
+	// Vouches tells a new disk that the sender is in contact with a majority of the voters, so the disk need not be provisional.
+	Vouches bool
 	// Voted is the highest Envelope.Voted of the receiver that the sender knows; 0: none.
 	Voted   uint64
 	Members []Member // the sender's record, and some others
@@ -254,7 +264,9 @@ type View struct {
 	Older []id.Node
 	// Unverified is set while this node's disk may be an old copy.
 	Unverified bool
-	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may be an old copy, sorted.
+	// Provisional is set while this node's new disk may have joined through removed nodes.
+	Provisional bool
+	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may have deleted values, sorted.
 	Untrusted []id.Node
 	// Clock says whether this node's wall clock agrees with the others.
 	Clock Clock
@@ -341,13 +353,13 @@ func (v *View) IsRemoved(instance uint64) bool {
 // Refuses reports whether the shards drop a message, because the sender's data directory no longer
 // belongs to the cluster or its program is too old.
 func (v *View) Refuses(e *Envelope) bool {
-	return v.IsRemoved(e.Instance) || slices.Contains(v.Older, e.From) || slices.Contains(v.Untrusted, e.From)
+	return !v.MayExchangeData(e.From, e.Instance) || slices.Contains(v.Older, e.From)
 }
 
 // IsStranger reports whether a request may come from a removed disk that nobody here knows. A new member is a stranger,
 // too, until its record arrives.
 func (v *View) IsStranger(e *Envelope) bool {
-	if !v.MembersOnly {
+	if !v.MembersOnly && !v.Provisional {
 		return false
 	}
 	isFromPeer := e.From != v.Self && e.Req.Machine() != MachineOutside
@@ -355,7 +367,7 @@ func (v *View) IsStranger(e *Envelope) bool {
 		return false
 	}
 	// A datacentre was removed, and not all of its disks may be known here. One of them could return and send values
-	// that were deleted since, so only the disks of members are served.
+	// that were deleted since, so only the disks of members are served. A provisional disk must know whose data it takes.
 	p, ok := v.Peer(e.From)
 	return !ok || p.Instance != e.Instance
 }
@@ -405,9 +417,10 @@ type ClusterStatus struct {
 	VotersLost bool
 	// OtherLine has the nodes that follow another line of decisions, and so are a second cluster, sorted.
 	OtherLine []id.Node
-	// Unverified and Untrusted are as in View.
-	Unverified bool
-	Untrusted  []id.Node
+	// Provisional, Unverified and Untrusted are as in View.
+	Provisional bool
+	Unverified  bool
+	Untrusted   []id.Node
 	// NotJoined names a configured seed that is in another cluster, and says why this node does not
 	// join that cluster and what the operator can do. It is empty if there is no such seed.
 	NotJoined string

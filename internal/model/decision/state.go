@@ -244,6 +244,20 @@ func (s *State) FindRemoved(d Disk) (Removal, bool) {
 	return s.Removed[i], true
 }
 
+// Names reports whether a disk votes or leaves, so that the cluster knows it.
+func (s *State) Names(d Disk) bool { return s.IsVoter(d) || s.IsLeaving(d) }
+
+// FindRemovedSource returns the removal of one of a disk's sources, if the cluster may have removed tombstones without asking either disk.
+func (s *State) FindRemovedSource(d Disk, sources []uint64) (Removal, bool) {
+	// No tombstone is removed until a layout has taken over the partitions of the removed disk. The same decision makes the disks
+	// of that layout voters.
+	i := slices.IndexFunc(s.Removed, func(r Removal) bool { return r.Until != 0 && slices.Contains(sources, r.Instance) })
+	if i < 0 || s.Names(d) {
+		return Removal{}, false
+	}
+	return s.Removed[i], true
+}
+
 // IsGone reports whether the member of a layout was removed. It may have returned since.
 func (s *State) IsGone(n id.Node, layout ring.Name) bool {
 	return slices.ContainsFunc(s.Removed, func(r Removal) bool {

@@ -93,7 +93,9 @@ func (n *noteList) addOldDisks(st *Status) {
 	waits := st.Serving && untrusted != ""
 	n.when(waits && st.Unverified,
 		"this node removes no deleted keys until these members are removed, or confirm that its disk is not an old copy: %s", untrusted)
-	n.urgentWhen(waits && !st.Unverified,
+	n.when(waits && st.Provisional,
+		"this node has a new disk, and may have joined through a removed node; it exchanges no data with these members until they answer: %s", untrusted)
+	n.urgentWhen(waits && !st.Unverified && (!st.Provisional || len(st.SetAside) > 0),
 		"this node replaces a disk that was an old copy, and takes no data from these members until their disks are verified: %s; "+
 			"start or remove the dead members", untrusted)
 	for _, folder := range st.SetAside {

@@ -37,9 +37,11 @@ type Status struct {
 	NotJoined string `json:"not_joined,omitempty"`
 	// SetAside has the folders with data that this node has set aside. They may have the only copy of some writes.
 	SetAside []string `json:"set_aside,omitempty"`
+	// Provisional means that this node has a new disk, which may have joined through a node that was removed.
+	Provisional bool `json:"provisional,omitzero"`
 	// Unverified means that this node's disk may be an old copy, so that the node takes no part in the removal of deleted keys.
 	Unverified bool `json:"unverified,omitzero"`
-	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may be an old copy.
+	// Untrusted has the members with which this node exchanges no data, because its disk or theirs may have deleted values.
 	Untrusted       []string `json:"untrusted,omitempty"`
 	UnderReplicated bool     `json:"under_replicated"` // there are fewer than N nodes
 	Reachable       int      `json:"reachable"`        // other members that have answered recently
@@ -253,6 +255,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		VotersLost:        st.VotersLost,
 		OtherLine:         namesOf(st.OtherLine),
 		Unverified:        st.Unverified,
+		Provisional:       st.Provisional,
 		Untrusted:         namesOf(st.Untrusted),
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,

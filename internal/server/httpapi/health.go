@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -43,12 +42,13 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	if q.peers > 0 {
 		out.Reachable = &st.Reachable
 	}
+	notFilled := nodestatus.WhyNotFilled(&st)
 	switch unavailable := s.whyUnavailable(&st, q.available); {
 	case out.Status != "serving":
 	case st.Reachable < q.peers:
 		out.Reason = fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, q.peers)
-	case q.filled && out.Refill != nil && hasFilledOwner(&st):
-		out.Reason = "this node " + out.Refill.Doing()
+	case q.filled && notFilled != "":
+		out.Reason = notFilled
 	case unavailable != "":
 		out.Reason = unavailable
 	default:
@@ -91,19 +91,10 @@ func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
 	return out
 }
 
-// hasFilledOwner reports whether a member with partitions, in any datacentre, is filled and not dead. Without one, a probe that
-// fails for each refill would leave clients no node.
-func hasFilledOwner(st *core.ClusterStatus) bool {
-	return slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool {
-		ownsIn := func(s core.Datacentre) bool { return s.Layouts.HasPartitions(m.ID) }
-		return m.Status != core.Dead && !m.Fill.IsFilling() && (st.Layouts.HasPartitions(m.ID) || slices.ContainsFunc(st.OtherDatacentres, ownsIn))
-	})
-}
-
 // healthQuery has what a health check demands of a node that serves.
 type healthQuery struct {
 	peers     int    // other members that must be reachable
-	filled    bool   // the node must not be refilling
+	filled    bool   // the node must have copied its ordinary and guarded keys
 	available string // the keys that its clients must be able to use: ordinary or all; empty: none
 }
 

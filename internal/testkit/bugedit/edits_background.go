@@ -50,7 +50,7 @@ func backgroundEdits() packageEdits {
 			{bug.SecondRoundAtOnce, "Remover.wait", skip("rm.suspend(")},
 			{bug.ReapUnfilled, "Remover.mayRegainVersions", after("refills :=", "refills = false")},
 			{bug.ReapBesideKept, "Remover.mayRegainVersions", after("keeps :=", "keeps = false")},
-			{bug.ReapUnverified, "Remover.mayRegainVersions", after("unverified :=", "unverified = false")},
+			{bug.ReapUnverified, "Remover.mayRegainVersions", condition("!rm.view.MayRemoveTombstones()", "false")},
 			{bug.RepeatClearsTrack, "Remover.track", atStart("if !m.Collect && k != nil { k.changed.bits = nil }")},
 			{bug.ReapVolatile, "Remover.confirm", before("return answer", "batch = 0")},
 			{bug.ChangesUntracked, "Tracker.Changed", after("t.earn(", "return")},

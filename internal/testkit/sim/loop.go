@@ -222,7 +222,7 @@ func (w *world) carryOut(p *process, l *loop) {
 	w.trace.add(out)
 	switch {
 	case errors.Is(out.Failed, core.ErrOldDisk):
-		w.setDiskAside(p, errors.Is(out.Failed, core.ErrFormerHolder))
+		w.setDiskAside(p, out.Failed)
 	case errors.Is(out.Failed, core.ErrRemoved):
 		w.setRemovedAside(p)
 	case out.Failed != nil:

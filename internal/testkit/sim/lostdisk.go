@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -229,18 +230,21 @@ func knownAddrs(p *process) []string {
 
 // setDiskAside replaces an old copy of a disk by an empty one, as a real node does. The node
 // joins the members that it knew.
-func (w *world) setDiskAside(p *process, formerHolder bool) {
+func (w *world) setDiskAside(p *process, reason error) {
 	w.report.Stats.LostDisks.SetAside++
 	seeds, layouts := knownAddrs(p), p.ctl.control.Status().Layouts.Live
+	if removed, ok := errors.AsType[*core.RemovedSourceError](reason); ok {
+		seeds = []string{removed.Informant}
+	}
 	p.disk.Sync(p.disk.Last())
 	w.noteSynced(p)
 	w.endProcess(p)
 	var kept table
-	if !formerHolder {
+	if !errors.Is(reason, core.ErrFormerHolder) {
 		kept = w.carryOver(p, layouts)
 	}
 	w.report.Stats.LostDisks.KeysKept += uint64(len(kept))
-	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys", p.id, len(kept))
+	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys: %v", p.id, len(kept), reason)
 	w.emit(diskSetAside{p, kept})
 	w.startEmpty(p, seeds, kept)
 	p.lostDisk.hasSetAside = true

@@ -44,6 +44,7 @@ func newRack(h *restartHistory, seed uint64, trace io.Writer) *rack {
 // configure gives each machine the addresses of all machines, including removed ones.
 func (r *rack) configure(p *process, o *node.Options) {
 	o.Expect, o.Spare = r.history.expect, r.history.roles[p.index] == spareRole || p == r.replacement
+	o.InMemory = r.inMemory
 	switch {
 	case p == r.founder:
 		o.Seeds = nil

@@ -166,9 +166,6 @@ func (c *restartCase) check(r *rack) {
 	if r.w.report.Stats.LostDisks.SetAside > 0 && !removedRanFirst {
 		r.failf("[set aside] a disk was set aside, although it cannot have the data of a removed node")
 	}
-	if c.mode.inMemory && slices.Contains(r.remedies, acceptVoterLoss) {
-		r.failf("[serving] a cluster in memory needs an operator to get voters")
-	}
 	r.checkKeys(survivors, anyMember || c.mode.inMemory)
 }
 
@@ -220,10 +217,14 @@ func (r *rack) followAdvice(p *process) remedy {
 		return ""
 	}
 	r.change(p, core.Change{Kind: core.AcceptLoss, Force: true})
-	if st.VotersLost {
-		return acceptVoterLoss
+	if !st.VotersLost {
+		return acceptGuardedLoss
 	}
-	return acceptGuardedLoss
+	isFilled := func(m core.MemberStatus) bool { return st.Layouts.Reading().Has(m.ID) && !m.Fill.IsFilling() }
+	if r.inMemory && !slices.ContainsFunc(st.Members, isFilled) {
+		r.failf("[serving] an in-memory cluster without a filled node needs an operator")
+	}
+	return acceptVoterLoss
 }
 
 // emptySecondCluster keeps the cluster of the history, and restarts the other machines with empty disks.

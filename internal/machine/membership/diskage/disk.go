@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -66,6 +67,7 @@ type Disk struct {
 
 	stamps
 	votes
+	sources
 	peerStamps numbers                 // the newest ones that this node has received
 	answeredBy map[*roster.Peer]uint64 // the peer's process that has last answered a request of this process
 
@@ -123,6 +125,7 @@ func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, count
 	maps.Copy(d.peerStamps, s.Remembers)
 	d.stamps = stamps{stamp: s.Stamp, pending: s.Stamp, heard: s.Stamp, heardStored: s.HasHeard}
 	d.votes = newVotes(s)
+	d.sources = newSources(s)
 	if s.HasHeard {
 		d.heard = s.Heard
 	}
@@ -167,6 +170,7 @@ func (d *Disk) StartEmpty(remembers uint64) {
 	d.remembered = max(d.remembered, min(remembers, maxStamp))
 	clear(d.peerStamps) // the new cluster may use the same names
 	clear(d.voted)
+	d.setSources(nil)
 	d.Revision++
 }
 
@@ -274,6 +278,7 @@ func (d *Disk) WriteStamp(now core.Now, out *core.Out) bool {
 	d.pending = max(d.stamp+max(1, uint64(now.Mono-d.madeAt)), d.remembered+1, uint64(max(now.Wall, 0)))
 	d.madeAt, d.due, d.heardPending = now.Mono, now.Mono+stampInterval, d.keepsProof()
 	maps.DeleteFunc(d.answeredBy, func(p *roster.Peer, _ uint64) bool { return p.Health.Status == core.NoStatus })
+	maps.DeleteFunc(d.established, func(_ decision.Disk, at time.Duration) bool { return now.Mono-at > id.MaxMessageAge })
 	d.peerStamps.trim(d.roster)
 	stored.Write(out, stored.StampsRecord, stored.EncodeStamps(stored.Stamps{Own: d.pending, Peers: d.peerStamps}))
 	switch {

@@ -39,7 +39,9 @@ func (d *Disk) hasAllPeers(set map[id.Node]bool) bool {
 }
 
 // needsAnswers reports whether there may be members that this node does not trust.
-func (d *Disk) needsAnswers() bool { return !d.Verified || d.replacesOld && d.roster.Cluster != 0 }
+func (d *Disk) needsAnswers() bool {
+	return !d.Verified || d.replacesOld && d.roster.Cluster != 0 || d.hasUncheckedPeers()
+}
 
 // keepsProof reports whether the node keeps the stamp with which its disk was found, and tells its peers no newer stamp.
 func (d *Disk) keepsProof() bool {
@@ -52,6 +54,11 @@ func (d *Disk) keepsProof() bool {
 func (d *Disk) Trusts(n id.Node) bool {
 	if d.replacesOld && !d.verifiedPeers[n] {
 		// The member may run on an old copy, like the one that this node has set aside.
+		return false
+	}
+	if d.awaitsCheck(n) {
+		// The member may know that a source of this disk was removed. Or it may have been removed itself, and is not yet
+		// among the sources.
 		return false
 	}
 

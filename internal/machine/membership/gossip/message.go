@@ -94,6 +94,7 @@ func (g *Gossip) sendState(now core.Now, e core.Envelope, state *core.GossipStat
 	}
 	state.DiskStamp, state.Remembers = g.disk.StampsFor(e.To)
 	state.Voted, state.Unverified = g.disk.VotedBy(e.To), !g.disk.Verified
+	state.Sources = g.disk.Sources
 	out.Sends = g.appendMessage(out.Sends, now, e, state.Cluster)
 }
 
@@ -117,6 +118,9 @@ func (g *Gossip) appendMessage(sends []core.Envelope, now core.Now, e core.Envel
 	e.From, e.Instance, e.Cluster, e.Deadline = self.ID, self.Instance, cluster, now.Mono+g.MessageTimeout()
 	return append(sends, e)
 }
+
+// Vouches returns core.GossipState.Vouches for an answer to a new disk.
+func (g *Gossip) Vouches(now core.Now) bool { return g.disk.Vouches(now, g.topology.Decisions.Voters) }
 
 // OwnFormat returns the newest format that this node announces.
 func (g *Gossip) OwnFormat() core.Format { return g.health.OwnFormat() }
@@ -150,6 +154,7 @@ func (g *Gossip) ReplyState(now core.Now, e *core.Envelope, asked *core.GossipSt
 		state.Members = append(state.Members, p.Record)
 	}
 	state.Members = g.roster.AppendRecords(state.Members, g.roster.Requested(asked.Wants))
+	state.Vouches = len(asked.Sources) > 0 && g.Vouches(now)
 	known, decided := e.Stamp, asked.Decided
 	if sender.HomeID != g.roster.Self.HomeID {
 		known, decided = topology.VersionOf(asked.Datacentres, g.roster.Self.HomeID)

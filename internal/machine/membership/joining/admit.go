@@ -40,6 +40,7 @@ func (jn *Joiner) AnswerJoiner(now core.Now, e *core.Envelope, joiner core.Membe
 	case len(jn.topology.Published.Live) > 0:
 		jn.lastJoiner, jn.lastJoinerUntil = joiner.ID, now.Mono+id.MaxMessageAge
 		state = jn.joinState(&joiner)
+		state.Vouches = jn.gossip.Vouches(now)
 	}
 	jn.gossip.Reply(now, e, joiner.Addr, state, out)
 }

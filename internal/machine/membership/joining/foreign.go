@@ -2,6 +2,7 @@ package joining
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -35,10 +36,22 @@ func (jn *Joiner) foreignSeed() *seed {
 	return nil
 }
 
-// checksSeeds reports whether this node may be in the wrong cluster, so that it asks its configured
+// PollSeeds says whether this node must ask its configured seeds in each round, for AllSeedsAnswer.
+func (jn *Joiner) PollSeeds(on bool) { jn.polling = on }
+
+// AllSeedsAnswer reports whether each configured seed is this node, or has recently answered from its cluster.
+func (jn *Joiner) AllSeedsAnswer() bool {
+	return !slices.ContainsFunc(jn.seeds, func(s seed) bool {
+		isMember := s.latest == ownNode || s.latest == inCluster && s.cluster == jn.roster.Cluster
+		answers := isMember && jn.now-s.answeredAt <= jn.health.SilenceTimeout()
+		return s.configured && s.latest != ownAddress && !answers
+	})
+}
+
+// checksSeeds reports whether this node may be in the wrong cluster or miss members, so that it asks its configured
 // seeds in each round. Join requests go first.
 func (jn *Joiner) checksSeeds() bool {
-	return len(jn.joins) == 0 && len(jn.cfg.Seeds) > 0 && (jn.isAlone() && jn.hasOtherSeeds() || jn.foreignSeed() != nil)
+	return len(jn.joins) == 0 && len(jn.cfg.Seeds) > 0 && (jn.polling || jn.isAlone() && jn.hasOtherSeeds() || jn.foreignSeed() != nil)
 }
 
 // checkSeeds asks the configured seeds for their clusters. It asks the first one that is in another

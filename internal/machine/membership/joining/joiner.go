@@ -50,6 +50,7 @@ type Joiner struct {
 	joins           []join
 	nextSeedRequest time.Duration // when to ask the seeds again
 	leaving         bool          // this node tries to leave its cluster, whose only member it is
+	polling         bool          // see PollSeeds
 	lastJoiner      id.Node       // the node that last got this cluster's layouts to join it
 	lastJoinerUntil time.Duration // until when lastJoiner may still appear as a member
 	founding        founding

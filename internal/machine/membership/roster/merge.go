@@ -148,6 +148,7 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 func PersistentPart(rec core.Member) core.Member {
 	rec.Heartbeat, rec.Changed, rec.Stamp, rec.Synced = 0, 0, core.Stamp{}, ring.Name{}
 	rec.Renewed, rec.Copied, rec.Lag, rec.Fill, rec.Compared = 0, 0, core.Lag{}, core.Fill{}, 0
+	rec.AcceptsLoss = false
 	rec.DiskHangs = false
 	rec.Redis = core.RedisOffer{}
 	return rec

@@ -251,6 +251,14 @@ func decodeHeard(b []byte) (uint64, error) {
 	return stamp, d.end()
 }
 
+func decodeSources(b []byte) (sources []uint64, err error) {
+	d := newDecoder(b, SourcesRecord)
+	for range d.Uvarint(core.MaxSources) {
+		sources = append(sources, d.Uvarint(math.MaxUint64))
+	}
+	return sources, d.end()
+}
+
 // EncodeDatacentres encodes this node's datacentre, the other ones, and the peers that belong to one.
 func EncodeDatacentres(own string, others []topology.Datacentre, peers []*roster.Peer) []byte {
 	b := appendString([]byte{formatVersion}, own)

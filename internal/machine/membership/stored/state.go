@@ -21,11 +21,12 @@ const (
 	HeardRecord       = "stamp-heard" // exists while the node serves a disk that is not verified
 	DecisionsRecord   = "decisions"
 	VotesRecord       = "votes"
-	LeftRecord        = "left"  // exists when the node has left the cluster
-	DatacentresRecord = "sites" // the released name
-	GuardRecord       = "guard" // exists when the cluster has had guarded keys
-	VotedRecord       = "voted" // exists when a peer has sent the number of a vote on guarded keys
-	FillRecord        = "fill"  // disks of older releases have none
+	LeftRecord        = "left"    // exists when the node has left the cluster
+	DatacentresRecord = "sites"   // the released name
+	GuardRecord       = "guard"   // exists when the cluster has had guarded keys
+	VotedRecord       = "voted"   // exists when a peer has sent the number of a vote on guarded keys
+	FillRecord        = "fill"    // disks of older releases have none
+	SourcesRecord     = "sources" // exists while the disk is provisional
 )
 
 // ErrDamaged is wrapped by all errors about unreadable records in the store.
@@ -42,6 +43,7 @@ type State struct {
 	Left        bool
 	Guard       Guard
 	Fill        Fill
+	Sources     []uint64           // as in core.GossipState
 	Stamp       uint64             // newest disk stamp in Unix nanoseconds; 0: none
 	Remembers   map[id.Node]uint64 // newest known disk stamps of other nodes, also of removed ones
 	Heard       uint64             // newest disk stamp that peers may have received, if HasHeard
@@ -87,6 +89,8 @@ func (s *State) Take(name string, value []byte) (err error) {
 		s.Guard, err = decodeGuard(value)
 	case FillRecord:
 		s.Fill, err = decodeFill(value)
+	case SourcesRecord:
+		s.Sources, err = decodeSources(value)
 	case LeftRecord:
 		s.Left = true
 	default:
@@ -120,7 +124,7 @@ func Load(store core.Store) (*State, error) {
 	if s.Clock, err = core.LoadVoteClock(store); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	err = s.read(store, VotesRecord, LeftRecord, DatacentresRecord, GuardRecord, FillRecord, VotedRecord)
+	err = s.read(store, VotesRecord, LeftRecord, DatacentresRecord, GuardRecord, FillRecord, VotedRecord, SourcesRecord)
 	for i := range s.Members {
 		s.Members[i].HomeID = s.memberHomes[s.Members[i].ID]
 	}
@@ -164,6 +168,15 @@ func WriteGuard(out *core.Out, g Guard) {
 	w := core.Write{Key: core.ControlKey(GuardRecord), Delete: g.Guard == nil}
 	if !w.Delete {
 		w.Value = append(encodeNumbers(g.Renewed), g.Guard.Encoded()...)
+	}
+	out.Writes = append(out.Writes, w)
+}
+
+// WriteSources writes SourcesRecord, or removes it if there are no sources.
+func WriteSources(out *core.Out, sources []uint64) {
+	w := core.Write{Key: core.ControlKey(SourcesRecord), Delete: len(sources) == 0}
+	if !w.Delete {
+		w.Value = encodeNumbers(append([]uint64{uint64(len(sources))}, sources...)...)
 	}
 	out.Writes = append(out.Writes, w)
 }

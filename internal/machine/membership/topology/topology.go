@@ -234,6 +234,19 @@ func (t *Topology) RemovalOf(rec *core.Member) (name string, d decision.State) {
 	return t.HomeID, t.Decisions
 }
 
+// RemoverOfSource returns a datacentre that has removed one of a disk's sources before the cluster knew the disk.
+func (t *Topology) RemoverOfSource(d decision.Disk, sources []uint64) (Datacentre, bool) {
+	if len(sources) == 0 || t.AnyDecisions(func(s *decision.State) bool { return s.Names(d) }) {
+		return Datacentre{}, false
+	}
+	for _, dc := range append([]Datacentre{{ID: t.HomeID, Decisions: t.Decisions}}, t.Others...) {
+		if _, found := dc.Decisions.FindRemovedSource(d, sources); found {
+			return dc, true
+		}
+	}
+	return Datacentre{}, false
+}
+
 // ObeyRemoval returns an error if decisions have removed this node's disk, alone or with its datacentre. If they did so by
 // force, this node goes on with those that were removed with it.
 func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.State) (expelled bool, err error) {

@@ -22,6 +22,14 @@ func (v *Voting) Add(now core.Now, c Change, out *core.Out) {
 	}
 }
 
+// Interpose proposes a change at once in place of the wanted one, unless an operator's change waits.
+func (v *Voting) Interpose(now core.Now, c Change, out *core.Out) {
+	if len(v.changes) == 0 {
+		v.current = c
+		v.propose(now, out)
+	}
+}
+
 // answerChange answers the operator who has requested a change.
 func (v *Voting) answerChange(c *Change, code core.Code, detail string, out *core.Out) {
 	if c.Request == nil {

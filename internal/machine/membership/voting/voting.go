@@ -90,7 +90,10 @@ func (v *Voting) HasAccepted() bool {
 // Learn takes newer decisions from another member. It returns an error if they have removed
 // this node's disk, or if this program is too old for them.
 func (v *Voting) Learn(now core.Now, from id.Node, s *decision.State) error {
-	if s.Number <= v.topology.Decisions.Number {
+	// A removal counts whatever its number is. Beside new disks, a removed node can have made as many decisions as the cluster.
+	// But it keeps its data if an operator has removed the sender too.
+	isRemoved := topology.Removes(s, &v.roster.Self) && !v.topology.Decisions.HasRemoved(from)
+	if s.Number <= v.topology.Decisions.Number && !isRemoved {
 		return nil
 	}
 	if err := topology.CheckFormat(s); err != nil {

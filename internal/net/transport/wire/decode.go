@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -451,6 +452,9 @@ func gossipReply(in *dynamov1.GossipState) (core.Message, error) {
 }
 
 func state(in *dynamov1.GossipState) (core.GossipState, error) {
+	if n := len(in.GetSources()); n > core.MaxSources {
+		return core.GossipState{}, fmt.Errorf("there are %d sources; the limit is %d", n, core.MaxSources)
+	}
 	members, membersErr := each(in.GetMembers(), func(_ int, m *dynamov1.Member) (core.Member, error) { return memberOf(m) })
 	live, layoutsErr := layouts(in)
 	digest, digestErr := digestOf(in)
@@ -459,7 +463,8 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 	out := core.GossipState{
 		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(),
 		Unverified: in.GetUnverified(),
-		Voted:      in.GetVoted(), Wall: in.GetWall(),
+		Sources:    slices.Clone(in.GetSources()), Vouches: in.GetVouches(),
+		Voted: in.GetVoted(), Wall: in.GetWall(),
 		Members: members, Layouts: live, Digest: digest, Wants: wanted, Line: line,
 	}
 	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, lineErr, datacentreOf(in, &out), decisionsOf(in, &out))
@@ -540,6 +545,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Delivered:   in.Delivered,
 		Stopped:     in.Stopped,
 		DiskHangs:   in.DiskHangs,
+		AcceptsLoss: in.AcceptsLoss,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},

@@ -301,6 +301,7 @@ func keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
 func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	out := &dynamov1.GossipState{
 		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Unverified: s.Unverified, Voted: s.Voted,
+		Sources: s.Sources, Vouches: s.Vouches,
 		Cluster: s.Cluster, Format: uint32(s.Format),
 		Members: make([]*dynamov1.Member, len(s.Members)),
 		Phase:   dynamov1.Phase(s.Layouts.Phase),
@@ -347,6 +348,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Delivered:    m.Delivered,
 		Stopped:      m.Stopped,
 		DiskHangs:    m.DiskHangs,
+		AcceptsLoss:  m.AcceptsLoss,
 		Site:         m.HomeID,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,

@@ -525,12 +525,12 @@ func samples(tb testing.TB) []core.Message {
 	next := decided
 	next.Number++
 	state := core.GossipState{
-		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Unverified: true, Voted: 12,
+		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Unverified: true, Sources: []uint64{13}, Vouches: true, Voted: 12,
 		Members: []core.Member{{
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
-			Delivered: true, Stopped: true, DiskHangs: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
+			Delivered: true, Stopped: true, DiskHangs: true, AcceptsLoss: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill:  core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
 			Redis: core.RedisOffer{Addr: "db.example:6379", Readiness: core.ReadinessFull, SentinelUsed: true},
 		}},
