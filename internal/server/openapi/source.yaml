@@ -469,7 +469,7 @@ paths:
         - {name: peers, in: query, description: The node must also reach so many other members., schema: {type: integer, minimum: 0, maximum: 1023}}
         - name: filled
           in: query
-          description: The node must also have refilled its disk, unless no filled node is alive.
+          description: The node must also have refilled its disk with ordinary and guarded keys, unless no filled node is alive.
           schema: {type: boolean}
         - name: available
           in: query
