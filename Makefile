@@ -218,6 +218,10 @@ sim: bug-overlay ## replay one simulated run: make sim SEED=42, or make sim LINK
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true, with rows: ROWS=true
 	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
 
+.PHONY: restarts
+restarts: ## simulate every order in which up to four machines can restart, in 10 minutes
+	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestRestarts$$' -restarts.match=. -restarts.seed=$(SEED) -timeout 1h -v
+
 # The flags for a build with the seeded bugs. A target that uses them depends on bug-overlay.
 WITH_BUGS := -tags simbugs -overlay $(ROOT)/bin/bugs/overlay.json
 

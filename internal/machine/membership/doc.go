@@ -12,7 +12,7 @@
 //	topology  the layouts and decisions that this node knows, for each datacentre
 //	health    who is alive: phi, breakers, response times, clocks
 //	roster    the members and their records; digests; duplicate IDs
-//	diskage   whether this disk is an old copy
+//	diskage   whether this disk is an old copy, or has data of a removed disk
 //	gossip    which messages go to whom, and when
 //	layouts   the next layout, and the end of each phase
 //	voting    the votes on the next decision
@@ -26,7 +26,8 @@
 // The Machine puts the parts together. It passes each input to the parts that it concerns
 // (receive.go), and then lets all of them advance in a fixed order (finishStep). It changes
 // this node's cluster and datacentre, which concerns all parts (cluster.go). It takes the changes
-// of operators (change.go), and notes when a new disk is admitted (newdisk.go). It writes what has
+// of operators (change.go), and notes when a new disk is admitted (newdisk.go). It refuses the data of
+// removed disks (sources.go), and recovers an in-memory cluster (memory.go). It writes what has
 // changed (persist.go), and builds the view and the status (view.go).
 //
 // # Revisions

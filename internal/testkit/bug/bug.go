@@ -169,6 +169,28 @@ const (
 	AcceptRemoved Bug = "accept-removed"
 	// KeepEarlierVoter: a removed node stays a voter with an earlier disk.
 	KeepEarlierVoter Bug = "keep-earlier-voter"
+	// TrustAnySeed: a new disk is never provisional.
+	TrustAnySeed Bug = "trust-any-seed"
+	// ForgetSources: a provisional disk does not store its sources.
+	ForgetSources Bug = "forget-sources"
+	// ProvisionalVouch: provisional voters count when a node vouches for a new disk.
+	ProvisionalVouch Bug = "provisional-vouch"
+	// AcceptRemovedSource: members merge the gossip of a disk that has copied from a removed disk.
+	AcceptRemovedSource Bug = "accept-removed-source"
+	// IgnoreOlderRemoval: a removed node ignores its removal if it has made more decisions than the cluster.
+	IgnoreOlderRemoval Bug = "ignore-older-removal"
+	// SetAsideKnownDisk: a provisional disk is set aside even if its source is removed later.
+	SetAsideKnownDisk Bug = "set-aside-known-disk"
+	// SalvageOldOwners: after an accepted loss, guarded keys are copied only from their old owners.
+	SalvageOldOwners Bug = "salvage-old-owners"
+	// MemoryWaits: an in-memory cluster that has lost all voters waits for an operator.
+	MemoryWaits Bug = "memory-waits"
+	// RecoverWithoutSeeds: an in-memory cluster accepts the loss of all voters although a seed is silent.
+	RecoverWithoutSeeds Bug = "recover-without-seeds"
+	// RecoverWithDisks: nodes with disks accept the loss of all voters without an operator.
+	RecoverWithDisks Bug = "recover-with-disks"
+	// ReadyWithoutGuarded: the readiness probe passes before a new disk has its guarded keys.
+	ReadyWithoutGuarded Bug = "ready-without-guarded"
 	// AdmitOwnDisk: new disks vote without an operator if all known voters have lost their disks.
 	AdmitOwnDisk Bug = "admit-own-disk"
 	// AdmitOnlyStable: the voters admit no disk during a layout change.

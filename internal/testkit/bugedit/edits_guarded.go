@@ -5,6 +5,7 @@ import "github.com/dynamo-kv/dynamo/internal/testkit/bug"
 func guardedEdits() packageEdits {
 	return packageEdits{
 		"internal/machine/guarded": {
+			{bug.SalvageOldOwners, "copier.sourceGroups", skip("if g.Forced")},
 			// Owners.
 			{bug.GuardedOldRounds, "Machine.compareGuard", condition("order < 0", "false")},
 			{bug.GuardedOldRecords, "Machine.tenure", skip("if becomesOwner")},

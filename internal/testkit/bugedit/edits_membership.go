@@ -6,6 +6,9 @@ func membershipEdits() packageEdits {
 	return packageEdits{
 		"internal/machine/membership": {
 			{bug.ServeForming, "Machine.formCluster", condition("len(members) == 1", "true")},
+			{bug.AcceptRemovedSource, "Machine.refuseSources", atStart("return false")},
+			{bug.MemoryWaits, "Machine.recoverInMemory", atStart("return")},
+			{bug.RecoverWithDisks, "Machine.recoverInMemory", skip("if !m.cfg.InMemory")},
 			{bug.MoveByMistake, "checkMove", atStart("return nil")},
 			{bug.CarryFormerHolder, "Machine.judgeOldDisk", atStart("return failure")},
 			{bug.ServeBeforeConfirmation, "Machine.mayServe", skip("if !m.disk.Serving")},
@@ -28,6 +31,7 @@ func membershipEdits() packageEdits {
 			{bug.AgreeWithoutDead, "Monitor.formatIf", before("if p.Format == 0", "if p.Status == core.Dead { continue }")},
 		},
 		"internal/machine/membership/joining": {
+			{bug.RecoverWithoutSeeds, "Joiner.AllSeedsAnswer", atStart("return true")},
 			{bug.LeaveFounder, "Joiner.mustGiveUp", after("founder :=", "if jn.roster.IsDead(founder.Node) { return true }")},
 		},
 		"internal/machine/membership/layouts":  layoutChangeEdits(),
@@ -49,6 +53,7 @@ func membershipEdits() packageEdits {
 			{bug.AdmitOnlyStable, "Upkeep.needsAdmission", atStart("return false")},
 		},
 		"internal/machine/membership/voting": {
+			{bug.IgnoreOlderRemoval, "Voting.Learn", after("isRemoved :=", "isRemoved = false")},
 			{bug.AdmitOwnDisk, "Voting.mayDecideWithoutVoters", atStart("return true")},
 			{bug.MixDecisions, "Voting.isOfOwnDatacentre", atStart("return true")},
 		},
@@ -58,6 +63,10 @@ func membershipEdits() packageEdits {
 func diskAgeEdits() []edit {
 	return []edit{
 		{bug.RefillFromUnverified, "New", skip("d.replacesOld =")},
+		{bug.TrustAnySeed, "Disk.JoinThrough", atStart("return")},
+		{bug.ForgetSources, "Disk.WriteSources", atStart("return")},
+		{bug.ProvisionalVouch, "Disk.HandleSources", condition("len(state.Sources) == 0", "true")},
+		{bug.SetAsideKnownDisk, "Disk.AdvanceSources", atStart("removed = nil")},
 		{bug.ServeOldDisk, "Disk.needsConfirmation", atStart("return false")},
 		{bug.TrustClock, "Disk.needsConfirmation", atStart("if !d.old { return false }")},
 		{bug.CountAllSites, "Disk.countConfirmations", skip("continue")},

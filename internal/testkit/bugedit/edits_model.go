@@ -60,6 +60,7 @@ func modelEdits() packageEdits {
 			{bug.SummaryUnchecked, "History.Merge", after("explainsAll :=", "explainsAll = true")},
 		},
 		"internal/model/nodestatus": {
+			{bug.ReadyWithoutGuarded, "lacksGuardedKeys", atStart("return false")},
 			{bug.StopBesideUnfilled, "Doubt", condition("m.Status != core.Alive", "true")},
 		},
 	}

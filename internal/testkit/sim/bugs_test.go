@@ -91,6 +91,8 @@ func TestSeededBugs(t *testing.T) {
 		bug.SkipDeadOwner, bug.SkipAtNewQuorums, bug.SkipBesideLostCopy, bug.MoveToDeadVoters, bug.ReplaceRefill, bug.HintToFormerOwner,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.CarryOwnVersions, bug.OverwriteProof, bug.TrustUnverified, bug.EmptyWitness, bug.RefillFromUnverified, bug.ReapUnverified,
+		bug.TrustAnySeed, bug.ForgetSources, bug.ProvisionalVouch, bug.AcceptRemovedSource, bug.IgnoreOlderRemoval, bug.SetAsideKnownDisk,
+		bug.SalvageOldOwners, bug.MemoryWaits, bug.RecoverWithoutSeeds, bug.RecoverWithDisks, bug.ReadyWithoutGuarded,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.AdmitOnlyStable, bug.MixLines, bug.RetireBesideNewDisk, bug.WriteWithoutVoters,
 		bug.KeepEarlierVoter, bug.KeepEarlierDisk, bug.AcceptEarlierDisk, bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,

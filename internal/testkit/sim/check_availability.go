@@ -193,7 +193,9 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		lacksVoters := func(p *process) bool { // they are members that do not answer
 			return p.isIn(at.working) && slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool { return v.VotersLost })
 		}
-		return c.excusedIf(anyFailed || anyNode(lacksVoters), sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
+		mayMissMembers := anyFailed || anyNode(lacksVoters) && !c.hadTimeToRecover(a.began)
+		outOfReach := a.seenAt&at.working == 0
+		return c.excusedIf(outOfReach && mayMissMembers, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
 	case core.CodeUnsupported:
 		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
 	case core.CodeOverloaded:
@@ -224,13 +226,13 @@ func keepsPartition(kept core.Lost, at reach) bool {
 	return kept.Overlaps(core.DataRange(first, last)) || kept.Overlaps(core.HintRange(first, last))
 }
 
-// lacksFilled reports whether fewer working owners were filled during a request than a strict read needs.
+// lacksFilled reports whether lost disks have left fewer filled working owners during a request than a strict read needs.
 func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 	l := at.coordinator.view.ReadLayout()
 	filled, unfilled := 0, 0
 	for p := range c.membersIn(at.working) {
 		switch shard := p.shards[int(at.partition)%len(p.shards)]; {
-		case shard.filling || shard.filledAt >= a.began:
+		case (shard.filling || shard.filledAt >= a.began) && c.mustRefill(p, at.partition, a.began):
 			if a.operation.write != nil && c.refusedStrictWrites(p, a.began) {
 				return true
 			}

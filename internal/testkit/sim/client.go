@@ -99,6 +99,7 @@ type attempt struct {
 	done      bool          // the client no longer waits for it
 	format    core.Format   // that all members must read for its request
 	view      *core.View    // of its node when it arrived; may be nil
+	seenAt    uint32        // the nodes that had all that it must cover when it arrived, as bits
 	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
 }
 
@@ -442,6 +443,7 @@ func (w *workload) submit(a *attempt) {
 		}
 	}
 	if o.seen != nil {
+		a.seenAt = w.holdersOfSeen(o)
 		r.Context, r.HasContext = o.seen.clock, true
 	}
 	if o.key.mixed != nil && r.Options.Expires != 0 && !p.mayAcceptTTLsInTie() {

@@ -113,6 +113,10 @@ func (w *injector) discard(p *process, lost core.Lost, unreadable func(row) bool
 	p.disk.replace(slices.DeleteFunc(data, func(r row) bool { return d.Lost.Has(r.key) }))
 	w.loadDisk(p)
 	p.lostDisk.discard = discardState{start: p.start, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}
+	p.lostDisk.hasLostData = true
+	if lost.Overlaps(core.AllGuarded()) {
+		p.loseVotes()
+	}
 	if guarded {
 		p.lostDisk.discard.votelessStart = p.starts + 1
 	}

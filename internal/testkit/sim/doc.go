@@ -19,7 +19,7 @@
 // be lost whole (lost_datacentre.go).
 //
 // Run runs a Plan that a seed has drawn. A Cluster has no plan: its caller chooses each request and
-// fault, and moves the time. The laboratory uses it (internal/testkit/lab).
+// fault, and moves the time. The laboratory uses it (internal/testkit/lab). TestRestarts enumerates the restarts of small clusters.
 //
 // # The parts
 //

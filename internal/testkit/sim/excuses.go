@@ -112,7 +112,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"While a downgrade to 0.3 is still possible, the cluster may not detect a node that starts from a recent copy of its disk. That node can vote on guarded keys although it has forgotten some of its earlier votes.",
 		},
 		lossAccepted: {
-			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
+			"loss-accepted", "the guarded keys of partitions in which faults have destroyed a majority, and those of Redis; their histories end",
+			"when an operator accepts the loss",
 			"After an operator has accepted the loss, the key may have an older value.",
 		},
 		unnoticedCopy: {
@@ -120,7 +121,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
 		sessionStale: {
-			"session-stale", "a read with a context", "while a member does not work, or all voters are lost",
+			"session-stale", "a read with a context that no working node covers", "while a member does not work, or all voters are lost",
 			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
 		},
 		keptTables: {
@@ -128,7 +129,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"If a version that the client has seen may exist only in the kept tables, the read fails with `stale`.",
 		},
 		tooFewFilled: {
-			"too-few-filled", "a strict request", "while too few of its working owners are filled",
+			"too-few-filled", "a strict request", "while too many working owners refill disks that faults have destroyed, unless they have had the time",
 			"A strict read fails unless min(R, N−W+1) of its R answers come from filled owners.",
 		},
 		incrementUnknown: {
@@ -174,3 +175,26 @@ func (s *ExcuseStats) String() string {
 	}
 	return b.String()
 }
+
+// Exclusions lists what the random plans leave out, each with its reason. The checkers say nothing about these situations, so a new
+// entry needs as good a reason as a new excuse.
+const Exclusions = `
+    what                                                         why
+    losing a majority of N disks before they are refilled        the history would owe almost nothing; TestRestarts covers it
+    losing a disk while a node has not joined                    the node might have no seed left; TestRestarts covers it
+    clients at a removed node                                    it may show deleted values, as the guarantees say; TestRestarts covers it
+    --expect, and the memory engine                              each run has one cluster, which the first node forms; TestRestarts covers it
+    accepting the loss of all voters while a member is missing   the runbook forbids it, because it creates a second cluster
+    snapshots from before a forced removal or an accepted loss   the runbook forbids them, for the same reason
+    a new node that joins through a removed datacentre           its writes are set aside, as the guarantees say
+    a new disk beside a node that missed the cluster's division  strict reads can miss their writes, as the guarantees say
+    cluster changes, lost disks or guarded keys beside a pair    new disks cannot recognize old snapshots, and the snapshots
+      of old snapshots                                             have forgotten their votes, as the guarantees say
+    snapshots or a lost datacentre while disks are replaced      these runs excuse no lost write
+    lost or damaged disks and removals with N=1                  no other copy exists
+    the same, and full disks, without anti-entropy               nothing would make the replicas equal again
+    changing N in runs with ordinary keys                        their checkers assume one N; scenarios and TestRestarts cover it
+    removing the first node, or two nodes at once                the first node is the seed of new nodes, and a majority must remain
+    new addresses for more than one node                         separated nodes might never find each other again
+    pauses and message delays above 30 s                         real nodes close their connections then, which the model does not do
+    release 0.1                                                  it has no decisions; make upgrade runs it`

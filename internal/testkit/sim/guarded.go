@@ -88,6 +88,8 @@ type guardedRun struct {
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	disks   guardedDisks
+
+	generation int // counts the calls of replaceKeys, so that new keys have new names
 }
 
 // sentWrite names a write as nodes do.
@@ -146,7 +148,9 @@ func newGuardedRun(w *world) *guardedRun {
 	}
 	g.addLockers()
 	g.redis = newRedisRun(w, g.send, &g.stats.Redis)
-	g.replaceKeys()
+	for i := range w.plan.Guarded.Keys + 1 {
+		g.keys = append(g.keys, g.newKey(i))
+	}
 	for _, at := range w.plan.Guarded.Resizes {
 		w.queue.push(w.plan.Warmup+at, g.resize)
 	}
@@ -154,19 +158,27 @@ func newGuardedRun(w *world) *guardedRun {
 	return g
 }
 
-// replaceKeys ends the histories of the keys in use, and begins those of new ones. Each name is in two databases.
-func (g *guardedRun) replaceKeys() {
-	for _, k := range g.keys {
-		k.retiredAt = g.w.now
+// replaceKeys ends the histories of some keys in use, and begins those of new ones.
+func (g *guardedRun) replaceKeys(isAffected func(core.Key) bool) {
+	g.generation++
+	for i, k := range g.keys {
+		if isAffected(k.name) {
+			k.retiredAt = g.w.now
+			g.retired = append(g.retired, k)
+			g.keys[i] = g.newKey(i)
+		}
 	}
-	g.retired, g.keys = append(g.retired, g.keys...), nil
-	for i := range g.w.plan.Guarded.Keys {
-		name := core.NewKey(fmt.Sprintf("g%d.%d", len(g.retired), i/2))
-		g.keys = append(g.keys, &guardedKey{name: name, database: uint8(1 + i%2), expires: g.rng.IntN(2) == 0})
+	g.redis.replaceKeys() // transactions connect their histories, so all of them end
+}
+
+// newKey returns the next key at an index of keys. Each name is in two databases, and the last key is the lock.
+func (g *guardedRun) newKey(i int) *guardedKey {
+	if i == g.w.plan.Guarded.Keys {
+		g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", g.generation)), database: 1, expires: true}
+		return g.lock
 	}
-	g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", len(g.retired))), database: 1, expires: true}
-	g.keys = append(g.keys, g.lock)
-	g.redis.replaceKeys()
+	name := core.NewKey(fmt.Sprintf("g%d.%d", g.generation, i/2))
+	return &guardedKey{name: name, database: uint8(1 + i%2), expires: g.rng.IntN(2) == 0}
 }
 
 // startBurst lets all clients work for a while.

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// Guarded keys keep their promises under all faults, with two exceptions. Each ends the histories of the keys in use, and
+// Guarded keys keep their promises under all faults, with two exceptions. Each ends the histories of the affected keys, and
 // clients go on with new keys:
 //
 //   - An operator accepts that partitions have lost too many disks.
@@ -23,7 +23,7 @@ type guardedDisks struct {
 	guard   ring.Name // the newest one in any view
 	changed time.Duration
 	copies  [maxNodes]restoredCopy
-	names   [maxNodes][]uint64 // with which each node has ever voted
+	excused []ring.Partition // whose loss that guard has accepted
 	taken   []*takenCopy
 }
 
@@ -120,7 +120,7 @@ func (c *restoredCopy) isWitness(q *process) bool {
 func (g *guardedRun) noteRestore(fault int, p *process, age time.Duration) {
 	w := g.w
 	provable := age > 3*time.Minute && w.skewCount == 0 && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
-	restored := restoredCopy{names: g.disks.names[p.index], at: w.now, provable: provable}
+	restored := restoredCopy{names: p.votes.used, at: w.now, provable: provable}
 	i := slices.IndexFunc(g.disks.taken, func(c *takenCopy) bool { return c.fault == fault })
 	restored.oldFormat = g.disks.taken[i].oldFormat
 	restored.witnesses, g.disks.taken = g.disks.taken[i].witnesses, slices.Concat(g.disks.taken[:i], g.disks.taken[i+1:])
@@ -133,22 +133,21 @@ func (g *guardedRun) noteRestore(fault int, p *process, age time.Duration) {
 func (g *guardedRun) noteView(p *process, v *core.View) {
 	w, d := g.w, &g.disks
 	if v.Guard.NameOrZero().Compare(d.guard) > 0 {
-		d.guard, d.changed = v.Guard.Name, w.now
+		d.guard, d.changed, d.excused = v.Guard.Name, w.now, nil
 		g.stats.Guards++
 		w.trace.printf(w.now, "guard %v, forced %v: %v, then %v", d.guard, v.Guard.Forced, v.Guard.Live[0].Disks, v.Guard.Newest().Disks)
-		if v.Guard.Forced {
-			w.report.Stats.Excuses[lossAccepted]++
-			g.replaceKeys()
-		}
+	}
+	if v.Guard != nil && v.Guard.Forced && v.Guard.Name == d.guard {
+		g.excuseAcceptedLoss(v.Guard)
 	}
 	old := d.copies[p.index]
 	if v.Acceptor == 0 {
 		return
 	}
-	g.checkDiscardedVotes(p, v, d.names[p.index])
+	g.checkDiscardedVotes(p, v, p.votes.used)
 	d.copies[p.index] = restoredCopy{}
-	if !slices.Contains(d.names[p.index], v.Acceptor) {
-		if d.names[p.index] = append(d.names[p.index], v.Acceptor); v.Acceptor != p.instance {
+	if !slices.Contains(p.votes.used, v.Acceptor) {
+		if p.votes.used = append(p.votes.used, v.Acceptor); v.Acceptor != p.instance {
 			g.stats.Renewed++
 		}
 	}
@@ -164,7 +163,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 		}
 	}
 	w.report.Stats.Excuses[unnoticedCopy]++
-	g.replaceKeys()
+	g.replaceKeys(func(core.Key) bool { return true })
 }
 
 // checkAvailable checks that a request succeeds if all members have worked since shortly before it. It competes with the requests of

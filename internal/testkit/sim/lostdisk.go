@@ -26,6 +26,7 @@ type lostDiskState struct {
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
+	hasLostData bool            // a disk of the node has been replaced or damaged
 	notRestored bool            // some lost data is not restored
 	discard     discardState
 	kept        keptRecords
@@ -175,6 +176,7 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	if f.Kind == Restore && p.instance != old.instance { // the copy was made before the disk was wiped
 		s.EarlierInstance++
 		p.instance = old.instance
+		p.loseVotes()
 	}
 	return true
 }
@@ -255,9 +257,9 @@ func (w *world) setDiskAside(p *process, reason error) {
 // startEmpty gives a process that has ended a disk with only the kept records.
 func (w *world) startEmpty(p *process, seeds []string, kept table) {
 	p.lostDisk.seeds = seeds
-	p.instance = w.rng.Uint64()
 	p.joined = false
 	w.replaceDisk(p, kept)
+	p.instance = w.rng.Uint64()
 }
 
 // replaceDisk replaces the disk of a process that has ended, and records what is lost.
@@ -267,6 +269,8 @@ func (w *world) replaceDisk(p *process, data table) {
 	p.disk.replace(data)
 	w.loadDisk(p)
 	w.loseKept(p)
+	p.loseVotes()
+	p.lostDisk.hasLostData = true
 	if p.lostDisk.covered == nil {
 		p.lostDisk.covered = make([]version.Clock, len(w.history.keys))
 	}

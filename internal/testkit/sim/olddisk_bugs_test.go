@@ -12,3 +12,8 @@ import (
 func TestOldDiskScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, oldDiskScenarios())
 }
+
+// TestRestartScenariosNeedTheirRules checks that each scenario fails when its rule is turned off.
+func TestRestartScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, restartScenarios())
+}

@@ -61,6 +61,7 @@ type process struct {
 	nextInstance uint64
 	stamp        core.Stamp // the newest one that the node has used since its disk was last lost
 	lostDisk     lostDiskState
+	votes        votingNames
 	downBy       int // index of the fault that has ended the process
 	downSince    time.Duration
 	changedBy    []int // indexes of the active faults that have changed skew or slowDisk

@@ -154,6 +154,7 @@ func TestHours(t *testing.T) {
 	}
 	took := time.Since(began)
 	t.Logf("\n%v  %-12s %v, %.1f cluster-hours a second on %d cores", &total, "real time", took.Round(time.Millisecond), total.Hours()/took.Seconds(), runtime.GOMAXPROCS(0))
+	t.Logf("the plans leave out:%s", sim.Exclusions)
 	if hours >= enoughHours && *guardedFlag {
 		checkGuardedCoverage(t, &total.Guarded)
 	} else if hours >= enoughHours {

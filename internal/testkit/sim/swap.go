@@ -153,7 +153,7 @@ func (p *process) willFill() bool {
 
 // fillTimeout returns how long the pulls of one node may take without faults. Each partition needs two messages for each
 // member and a few for its keys, and a busy node has only one slot.
-func (w *world) fillTimeout() time.Duration {
+func (w *facts) fillTimeout() time.Duration {
 	p := w.plan
 	if !p.LimitBackground {
 		return 0

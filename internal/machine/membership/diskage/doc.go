@@ -23,6 +23,7 @@
 //     an old disk also with core.ErrOldDisk.
 //   - If a new data directory replaces that of a lost node, its stamps start above
 //     those that the peers remember.
+//   - A new disk may copy old data from a removed node, so it remembers its sources (sources.go).
 //   - An owner of guarded keys must not forget a single vote. So its votes have numbers, which its
 //     peers remember, and it votes only when each member has told it this number or is dead.
 //

@@ -5,5 +5,5 @@
 // Change at a time: those of operators in their order, otherwise the one that package upkeep
 // wants. It asks silent voters again, and pauses after a later proposal has defeated its own.
 // A decision, whoever has made it, goes to the topology, and the roster obeys it.
-// If no voter is left, only an operator's change is decided (lost.go).
+// If no voter is left, only a change that accepts their loss is decided (lost.go).
 package voting
