@@ -41,7 +41,7 @@ func (w *world) join(t *testing.T, name, datacentre, seed string) *node {
 	t.Helper()
 	cfg := config(name)
 	cfg.Datacentre = datacentre
-	cfg.Instance += uint64(len(w.nodes)) << 16 // a removal names a disk by its instance
+	cfg.Instance += uint64(len(w.nodes)) << 32 // a removal names a disk by its instance
 	if name != seed {
 		cfg.Seeds = addresses([]string{seed})
 	}

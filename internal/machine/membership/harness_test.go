@@ -202,7 +202,7 @@ func (w *world) add(cfg membership.Config) *node {
 
 func (n *node) begin() error {
 	n.start++
-	n.cfg.Start = uint64(n.start)<<32 | n.cfg.Instance
+	n.cfg.Start = uint64(n.start)<<32 | uint64(uint32(n.cfg.Instance))
 	machine, err := membership.New(n.cfg, n.store)
 	if err != nil {
 		return err

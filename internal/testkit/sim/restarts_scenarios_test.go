@@ -82,6 +82,12 @@ func removedVoter(*testing.T) string {
 	}
 	r.w.crash(r.w.nodes[1]) // so that the next disk joins through the removed node
 	r.takeSteps(startEmpty, 0, 1)
+	r.w.hold = func(e *core.Envelope) time.Duration { // a member sends its decisions unasked only once
+		if request, ok := e.Msg.(*core.Gossip); ok && request.State.Decisions.Number > 0 {
+			return core.Never
+		}
+		return 0
+	}
 	r.takeSteps(startIntact, 3)
 	if removed.instance == instance {
 		return "the removed node keeps its disk"
