@@ -120,9 +120,23 @@ func (c *Coordinator) combine(alike []*core.Request, out *core.Out) *core.Reques
 	if len(parts) == 0 {
 		return nil
 	}
+	whole.Connection = parts[0].Connection
 	whole.Update, whole.Client = &types.Update{Type: whole.Update.Type, Changes: []types.Change{change}}, nil
 	c.increments.parts[&whole] = parts
 	return &whole
+}
+
+// retryOtherConnections returns the parts of a refused increment that belong to the connection in whose turn it has waited. The others
+// begin again, because the limiter refuses the busiest connections first.
+func (c *Coordinator) retryOtherConnections(refused core.Connection, parts []*core.Request) (own []*core.Request) {
+	for _, part := range parts {
+		if part.Connection == refused {
+			own = append(own, part)
+		} else {
+			c.increments.waiting = append(c.increments.waiting, part)
+		}
+	}
+	return own
 }
 
 // answerClient answers the client of a request, or all clients of a combined increment. If the sum does not fit into the counter,
@@ -141,6 +155,9 @@ func (c *Coordinator) answerClient(q *core.Request, result core.Result, out *cor
 		}
 		c.increments.waiting = append(c.increments.waiting, parts...)
 		return
+	}
+	if result.Code == core.CodeOverloaded && result.Outcome == core.NotWritten {
+		parts = c.retryOtherConnections(q.Connection, parts)
 	}
 	for _, part := range slices.Backward(parts) { // the last one gets the number after the whole sum
 		part.Timing = q.Timing

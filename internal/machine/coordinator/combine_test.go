@@ -99,6 +99,23 @@ func TestIncrementsOfOneDrainAreCombined(t *testing.T) {
 	}
 }
 
+func TestRefusalOfOneConnectionSparesTheOtherIncrements(t *testing.T) {
+	b := newCounterBench(t)
+	busy, quiet := b.unnamed(1), b.unnamed(2)
+	busy.Connection, quiet.Connection = 1, 2
+	b.submit(busy)
+	b.submit(quiet)
+	var out core.Out
+	whole := b.combine(b.increments.waiting, &out)
+	b.increments.waiting = nil
+	b.refuseRequest(whole, core.CodeOverloaded, &out)
+	b.pass(0)
+	b.serveAll()
+	if numbers := b.numbers(); len(out.Replies) != 1 || numbers != "[2]" {
+		t.Errorf("%d increments are refused, and the others get %s", len(out.Replies), numbers)
+	}
+}
+
 func TestCombinedIncrementsAreCountedEach(t *testing.T) {
 	b := newCounterBench(t)
 	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(1))
