@@ -38,6 +38,7 @@ type blockedKey struct {
 
 	reservedBy    *core.GuardedStep // nil: there is no reservation
 	reservedUntil time.Duration     // Mono
+	list          waitlist
 }
 
 // block returns the blockedKey of a key, and creates it if necessary.
@@ -115,6 +116,9 @@ func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
 		b := m.block(now, p.Key)
 		b.reservedBy = p.Step
 		b.reservedUntil = now.Mono + b.patience(p.Step.Large)
+		if b.list.leave(p.Step.ID) {
+			b.list.busy = true
+		}
 	}
 	return false
 }
@@ -146,8 +150,17 @@ func (m *Machine) hasReservation(p *proposal) bool {
 
 // endReservation ends a reservation when its attempt has held the key, has committed, has checked its read, or gives up.
 func (m *Machine) endReservation(p *proposal) {
-	if m.hasReservation(p) && p.Step.Losses == 0 && p.code != core.CodeConditionFailed {
-		m.blocked[string(p.Key.Data())].reservedBy = nil
+	if p.Step == nil || p.Step.Is(core.WaitStep) || p.Step.Losses > 0 || p.code == core.CodeConditionFailed {
+		return
+	}
+	b := m.blocked[string(p.Key.Data())]
+	if b == nil {
+		return
+	}
+	b.list.leave(p.Step.ID)
+	if m.hasReservation(p) {
+		b.reservedBy = nil
+		b.list.busy = false
 	}
 }
 
@@ -168,7 +181,7 @@ func (b *blockedKey) answerAll(now core.Now, a core.Proposed, out *core.Out) {
 
 // wake has the senders of the waiting proposals repeat them, because another proposer may have ended the hold.
 func (b *blockedKey) wake(now core.Now, out *core.Out) {
-	if len(b.waiting) == 0 && !b.deciding && !b.isReserved(now) {
+	if len(b.waiting) == 0 && !b.deciding && !b.isContended(now) {
 		b.m.end(&b.ticket)
 		delete(b.m.blocked, string(b.key.Data()))
 		return

@@ -55,6 +55,8 @@ func (m *Machine) updateContacts(before *core.View) {
 // isSilent reports whether a node has missed a ping, and has not answered since.
 func (m *Machine) isSilent(n id.Node) bool { return m.contacts[n] != nil && m.contacts[n].silent }
 
+func (c *contact) awaitsPing() bool { return c.id != 0 }
+
 // knowsClock reports whether the peer's clock was read lately. The reading of an older release is empty.
 func (c *contact) knowsClock(now core.Now) bool { return now.Mono-c.clock.At <= remoteclock.MaxAge }
 

@@ -179,12 +179,13 @@ func failedInstallForgotten(t *testing.T) string {
 	return cmp.Or(c.at("k000").mustRead("abc", "1"), c.mustHave("1", "1"))
 }
 
-// Two transactions share a commit whose answer is lost. Only one of them has the last key.
+// Three transactions share a commit whose answer is lost. One of them lacks the last key, v.
 func sharedCommitRerun(t *testing.T) string {
 	c := newCluster(t, "abc")
 	x := c.beginWith(incrementAll, "common", "w")
 	x.add(incrementAll, "common", "x")
-	x.add(incrementAll, "common", "y")
+	x.add(incrementAll, "common", "v")
+	x.add(incrementAll, "v", "y")
 	x.before(core.InstallStep).before(core.CommitStep).do(0)
 	x.answer(unknownOutcome())
 	x.finish()

@@ -11,6 +11,7 @@
 //	state.go        what a round decides: the value, and the outcomes of recent writes
 //	transaction.go  the stamp, the hold and the receipts in a state
 //	blocked.go      requests that wait for a hold or a reservation
+//	waitlist.go     the order in which competing transactions reserve a key
 //	recovery.go     ends the holds and receipts that a transaction has left
 //	lifetime.go     when a value with a TTL expires
 //	acceptor.go     the votes of an owner

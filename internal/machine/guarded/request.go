@@ -127,8 +127,12 @@ func (r *request) awaitsFormat() bool {
 }
 
 // prepareForOlderFormat lets a transaction or sorted set ask the members to agree on its format.
-// A plain write goes without the time of its script.
+// A plain write goes without the time of its script, and an attempt reserves its key instead of joining the waitlist.
 func (r *request) prepareForOlderFormat(now core.Now) {
+	if s := r.Guarded.Step; s.Is(core.WaitStep) && r.m.view.Agreed < core.FormatRestarts {
+		r.Guarded = new(*r.Guarded)
+		r.Guarded.Step = &core.GuardedStep{Kind: core.ReadStep, ID: s.ID, Losses: 1, Large: s.Large}
+	}
 	switch {
 	case r.awaitsFormat():
 		r.m.format = max(r.m.NeedsFormat(now), formatOf(r.Request))
@@ -204,7 +208,9 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 // patience returns for how long the request waits for a peer.
 func (r *request) patience(n id.Node) time.Duration {
 	peer, _ := r.m.view.Peer(n)
-	return min(max(minPatience, 3*r.m.usual), maxPatience) + tripsPerRequest*peer.Trip + peercall.Transfer(r.Size(), 0)
+	// Even a proposer in this datacentre waits for distant owners. If the request went on too early, two proposers would compete.
+	trips := peer.Trip + tripsPerRequest*r.m.longestTrip(r.partition)
+	return min(max(minPatience, 3*r.m.usual), maxPatience) + trips + peercall.Transfer(r.Size(), 0)
 }
 
 // noteAnswer notes that a node will not begin one of the writes that it was sent.
@@ -233,17 +239,32 @@ func (r *request) obstacle(now core.Now) core.Code {
 func (r *request) nextNode(now core.Now) (id.Node, bool) {
 	m := r.m
 	for _, n := range m.ownersOf(r.partition) {
-		if m.isLive(now, n) && !slices.Contains(r.asked, n) {
+		if r.mayAsk(now, n) && !slices.Contains(r.asked, n) {
 			return n, true
 		}
 	}
 	return m.config.Self, !slices.Contains(r.asked, m.config.Self)
 }
 
+// mayAsk reports whether a node should be asked to propose this request.
+func (r *request) mayAsk(now core.Now, n id.Node) bool {
+	if r.m.isLive(now, n) {
+		return true
+	}
+	// An avoided node that has answered its ping may have been slow for another key. Transactions return to it at once, because at
+	// another proposer they would bypass its waitlists and reservations, and make the attempts of all other nodes lose.
+	return r.Guarded.Step != nil && r.m.isAlive(n) && !r.m.contact(n).awaitsPing()
+}
+
 // isLive reports whether a node should be asked to propose.
 func (m *Machine) isLive(now core.Now, n id.Node) bool {
+	return n == m.config.Self || m.isAlive(n) && m.contact(n).avoided <= now.Mono
+}
+
+// isAlive reports whether a peer can propose, even if it was slow lately.
+func (m *Machine) isAlive(n id.Node) bool {
 	peer, reached := m.reach(n)
-	return n == m.config.Self || reached && peer.Status == core.Alive && m.contact(n).avoided <= now.Mono && m.view.Agreed >= core.FormatGuarded
+	return reached && peer.Status == core.Alive && m.view.Agreed >= core.FormatGuarded
 }
 
 // ownersOf returns the owners of a partition in the older live group. Before the first guard they are those of the
@@ -319,7 +340,9 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)
 	case isResult(a.Code):
-		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
+		if !r.Guarded.Step.Is(core.WaitStep) { // its time says nothing about the proposer
+			r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
+		}
 		r.end(now, a.Code, &a.Value, out)
 	case r.failed:
 		r.fail(now, out)

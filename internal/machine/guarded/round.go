@@ -241,14 +241,18 @@ func (m *Machine) firstBallot() core.Ballot {
 }
 
 // selectWaiting ends the waiting proposals whose time is over, because outcomes are not kept for later ones. It also removes those
-// that must wait for a reservation.
+// that must give way to another transaction.
 func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
-		late := p.deadline <= now.Mono
-		if late {
+		switch {
+		case p.deadline <= now.Mono:
 			r.m.answer(now, p, core.Proposed{Code: core.CodeTimeout}, out)
+		case r.m.skipsList(now, p):
+			r.m.answer(now, p, core.Proposed{Code: core.CodeConditionFailed}, out)
+		default:
+			return r.m.waitsOnList(now, p) || r.m.waitsForReservation(now, p)
 		}
-		return late || r.m.waitsForReservation(now, p)
+		return true
 	})
 }
 

@@ -389,7 +389,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 // forgeStep returns a step of a transaction that nobody runs.
 func (c *chaos) forgeStep(key core.GuardedKey) *core.Propose {
 	step := &core.GuardedStep{
-		Kind: core.StepKind(c.IntN(int(core.DropReceiptStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
+		Kind: core.StepKind(c.IntN(int(core.WaitStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
 		Writes: c.chance(50), Last: c.key(), Held: []core.Key{c.key()},
 	}
 	m := &core.Propose{Key: key, Step: step, Serial: c.Uint64N(9)}

@@ -39,8 +39,8 @@ type GuardedStep struct {
 // StepKind says what a GuardedStep does. Its numbers are sent between nodes.
 type StepKind uint8
 
-// The kinds of steps. ReadStep is an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed, their result has
-// only the stamp.
+// The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed,
+// their result has at most the stamp. A ReadStep without losses gets that code if other attempts compete for the key.
 const (
 	ReadStep        StepKind = iota // reads the key with its stamp
 	HoldStep                        // keeps all other requests from the key
@@ -49,6 +49,7 @@ const (
 	InstallStep                     // ends the hold of a committed attempt, and writes its value
 	ReleaseStep                     // ends the hold of an attempt that will never commit
 	DropReceiptStep                 // drops the receipt
+	WaitStep                        // waits until the attempt is the next one that may reserve the key; needs FormatRestarts
 )
 
 // Is reports whether s, which may be nil, has a kind.
@@ -56,4 +57,6 @@ func (s *GuardedStep) Is(kind StepKind) bool { return s != nil && s.Kind == kind
 
 // CleansUp reports whether s, which may be nil, only ends an attempt. Such a step may be executed any number of times, so its
 // Propose has neither a write nor a serial.
-func (s *GuardedStep) CleansUp() bool { return s != nil && s.Kind >= DecideStep }
+func (s *GuardedStep) CleansUp() bool {
+	return s != nil && s.Kind >= DecideStep && s.Kind <= DropReceiptStep
+}

@@ -194,7 +194,7 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, e
 	if in == nil {
 		return nil, nil
 	}
-	kind, err := enum(int32(in.Kind), core.DropReceiptStep)
+	kind, err := enum(int32(in.Kind), core.WaitStep)
 	switch {
 	case err != nil:
 		return nil, err

@@ -9,8 +9,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-// timePerLoss is the age of a job that raises its priority as much as a loss. An attempt takes about so long.
-const timePerLoss = 20 * time.Millisecond
+const (
+	// timePerLoss is the age of a job that raises its priority as much as a loss. An attempt takes about so long.
+	timePerLoss = 20 * time.Millisecond
+
+	// maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
+	maxSharedReceipt = core.MaxReceiptBytes / 8
+)
 
 // Across makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
@@ -20,10 +25,31 @@ type Across struct {
 	attempt attempt
 	indexes map[*keyQueue]int // in attempt.keys
 	ran     int               // the number of jobs at the front that have run
+	sentAt  time.Duration     // Mono of the latest requests
+
+	// These count jobs for each key of attempt.keys.
+	sharers []int // of this attempt
+	waiters []int // in the Scheduler
+
+	isProbe bool               // see stalled.go; immutable
+	stalled map[*keyQueue]bool // the keys whose jobs must wait for a probe
+
+	handover handover // from the previous attempt of the jobs, and after the decision for their next one
 
 	// The following attempts inherit these fields.
 	unused     map[name]bool // the keys that the jobs have named but not used in their latest run; immutable
 	dropBefore time.Duration // Mono; jobs that have arrived earlier end with a timeout
+}
+
+// handover is what an attempt that has not committed leaves to the next attempt of its jobs.
+type handover struct {
+	lost     map[*keyQueue]bool // the keys of the latest loss
+	reserved uint32             // the priority of the reservations that the next attempt takes over; 0: there are none
+	// closed says that no further job may join, because other jobs have made the attempt fail. Clients that retry would otherwise
+	// make each further attempt fail too.
+	closed bool
+	// stalledWrite says that a key has stalled in a write, and not in a read.
+	stalledWrite bool
 }
 
 // FitsReceipt reports whether the last key of a transaction can store the names of its keys. A job must not be added otherwise,
@@ -43,12 +69,13 @@ func (q *Across) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
 		switch now := clock(); {
 		case q.hasLateJob(now):
 			q.dropLateJobs(now)
-			a.abandon()
+			q.handOver()
 		case a.phase == beginning:
 			q.begin(now)
 		case a.phase == running:
 			q.run(clock, now)
 		default:
+			q.sentAt = now.Mono
 			return a.nextRequests(), q.left(now, q.jobs[0])
 		}
 	}
@@ -71,23 +98,56 @@ func (q *Across) dropLateJobs(now core.Now) {
 
 // noteTimeout gives up the jobs that have used half of their time, because an earlier one has timed out. If more jobs arrive than
 // the keys can take, each further attempt would otherwise begin with an almost late job, and none would reach its commit.
-func (q *Across) noteTimeout(now core.Now) { q.dropBefore = now.Mono - q.limits.Timeout/2 }
+func (q *Across) noteTimeout(now core.Now) {
+	if q.isProbe || q.jobs[0].interruptions > 0 {
+		return // the job has lost its time at a stalled key, which says nothing about the others
+	}
+	q.dropBefore = now.Mono - q.limits.Timeout/2
+}
 
-// begin begins the attempt. After a loss, it first reserves the keys that the jobs will probably use.
+// begin begins the attempt. After a loss, it first waits for its turn, and then reserves the keys that the jobs will probably use.
 func (q *Across) begin(now core.Now) {
-	a := &q.attempt
-	*a = attempt{id: q.random.Uint64(), database: q.jobs[0].Database, began: now.Mono, until: core.Never}
-	a.losses = q.priority(now)
+	a, h := &q.attempt, &q.handover
+	if !a.hasTurn {
+		a.id = q.random.Uint64()
+	}
+	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never}
 	q.sortKeys()
-	q.indexes = make(map[*keyQueue]int, len(q.queues))
+	var lost []int
 	for i, k := range q.queues {
-		q.indexes[k] = i
-		a.keys = append(a.keys, core.NewKey(k.name.key))
-		if a.losses > 0 && !q.unused[k.name] {
-			a.used = append(a.used, i)
+		if h.lost[k] {
+			lost = append(lost, i)
 		}
 	}
-	a.enter(reserving)
+	switch {
+	case q.isProbe:
+		a.probesDisks = h.stalledWrite
+		a.enter(probing)
+	case a.hasTurn, h.reserved > 0 && h.closed:
+		q.chooseReservations(now)
+		a.enter(reading)
+	case h.reserved > 0:
+		// The jobs have lost in spite of their reservations, so they compete at several keys. The first ones could change while
+		// the attempt waits for the others.
+		q.chooseReservations(now)
+		a.enter(reserving)
+	case len(lost) > 0:
+		a.reserved = lost[:1] // the most shared one
+		a.enter(waiting)
+	default:
+		a.enter(reading)
+	}
+}
+
+// chooseReservations chooses the keys that the reads of the attempt reserve, and their priority.
+func (q *Across) chooseReservations(now core.Now) {
+	a := &q.attempt
+	a.losses = max(q.priority(now), q.handover.reserved+1)
+	for i, k := range q.queues {
+		if !q.unused[k.name] || q.handover.lost[k] {
+			a.reserved = append(a.reserved, i)
+		}
+	}
 }
 
 // priority returns the losses that the attempt reports. Of two attempts, the one with more gets the reservation.
@@ -95,16 +155,11 @@ func (q *Across) priority(now core.Now) (losses uint32) {
 	for _, j := range q.jobs {
 		losses = max(losses, j.losses)
 	}
-	if losses == 0 {
-		// It reserves nothing, however old it is. Otherwise two busy nodes could keep the first attempt of a third one waiting.
-		return 0
-	}
 	// Jobs could not lose while they waited in the Scheduler, so younger ones of other nodes would come first.
 	return losses + uint32((now.Mono-q.jobs[0].Arrived)/timePerLoss)
 }
 
-// sortKeys puts the keys that most jobs share first, and otherwise orders them by name. The attempt holds its first key alone,
-// so it usually loses before it has held any other.
+// sortKeys puts the keys that most jobs share first, and otherwise orders them by name. It gives them to the attempt.
 func (q *Across) sortKeys() {
 	jobs := make(map[*keyQueue]int, len(q.queues))
 	for _, j := range q.jobs {
@@ -115,6 +170,59 @@ func (q *Across) sortKeys() {
 	slices.SortFunc(q.queues, func(a, b *keyQueue) int {
 		return cmp.Or(cmp.Compare(jobs[b], jobs[a]), cmp.Compare(a.name.key, b.name.key))
 	})
+	q.indexes = make(map[*keyQueue]int, len(q.queues))
+	q.sharers = make([]int, len(q.queues))
+	q.waiters = make([]int, len(q.queues))
+	for i, k := range q.queues {
+		q.indexes[k] = i
+		q.sharers[i] = jobs[k]
+		q.attempt.keys = append(q.attempt.keys, core.NewKey(k.name.key))
+	}
+}
+
+// mostShared returns the one of some keys that other transactions most likely need. Of equal keys it returns the last one.
+func (q *Across) mostShared(keys []int) int {
+	losses := func(i int) int {
+		if q.handover.lost[q.queues[i]] {
+			return 1
+		}
+		return 0
+	}
+	return slices.MaxFunc(keys, func(a, b int) int {
+		return cmp.Or(q.sharers[a]-q.sharers[b], q.waiters[a]-q.waiters[b], losses(a)-losses(b), a-b)
+	})
+}
+
+// orderWrites chooses the order in which the attempt writes the keys that its jobs have used.
+func (q *Across) orderWrites() {
+	a := &q.attempt
+	receipt := 0
+	for i := range a.values {
+		if a.values[i].Used {
+			a.used = append(a.used, i)
+			receipt += core.ReceiptOverhead + a.keys[i].Len()
+		}
+	}
+	if len(a.used) == 0 {
+		return
+	}
+	if receipt <= maxSharedReceipt {
+		// The last key is never held, so the next attempt can use it at once. And if the key of a single job were the last one, its
+		// failure would leave the outcome unknown for all jobs, and the shared key held.
+		last := q.mostShared(a.used)
+		a.used = append(slices.DeleteFunc(a.used, func(i int) bool { return i == last }), last)
+	}
+	// Of two attempts with the same keys, one should lose before it holds any. With reservations, a loss is too rare for this delay.
+	a.holdsFirstAlone = a.losses == 0 && q.sharers[a.used[0]] == len(q.jobs)
+}
+
+// queuesAt returns the queues of some keys of the attempt.
+func (q *Across) queuesAt(keys []int) map[*keyQueue]bool {
+	queues := make(map[*keyQueue]bool, len(keys))
+	for _, i := range keys {
+		queues[q.queues[i]] = true
+	}
+	return queues
 }
 
 func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
@@ -137,6 +245,7 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 			q.unused[k.name] = true
 		}
 	}
+	q.orderWrites()
 	a.plan()
 	if a.isDecided() { // the jobs have used no key
 		q.reply(core.NotExecuted(core.CodeOK))
@@ -145,6 +254,7 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 
 // runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
 func (q *Across) runJob(j *Job, env onekey.Env) {
+	j.needs = needs{space: !j.ReadOnly} // each hold needs space
 	own := make(onekey.Values, len(j.queues))
 	for i, k := range j.queues {
 		own[i] = q.attempt.values[q.indexes[k]]
@@ -155,7 +265,9 @@ func (q *Across) runJob(j *Job, env onekey.Env) {
 	}
 	j.reply = own.Run(&j.Command, env)
 	for i, k := range j.queues {
-		q.attempt.values[q.indexes[k]] = own[i]
+		v := &q.attempt.values[q.indexes[k]]
+		j.needs.add(&v.GuardedValue, &own[i].GuardedValue)
+		*v = own[i]
 	}
 }
 
@@ -174,24 +286,44 @@ func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
 	q.noteResult(now, &failure)
 	a.noteHolds(results)
 	switch {
+	case q.isProbe:
+		return q.finishProbe(now, results[0])
 	case failed:
+		q.stall(a.keysWith(noResult, results))
 		return q.giveUp(now, failure, a.keysWith(failure.Code, results))
 	case a.lacksReceiptSpace(results):
 		return q.giveUp(now, core.NotExecuted(core.CodeOverloaded), a.asked)
-	case a.hasLost(results):
-		q.lose(now)
-	default:
-		q.proceed(results)
 	}
+	if lost := a.lostKeys(results); len(lost) > 0 {
+		q.lose(now, lost)
+		return 0
+	}
+	if a.phase == committing {
+		q.writeTime = now.Mono - q.sentAt
+	}
+	q.proceed(results)
 	return 0
 }
 
-// firstFailure returns the first result that does not say what the owners have decided.
-func firstFailure(results []core.Result) (r core.Result, found bool) {
-	if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Guarded == nil }); i >= 0 {
-		return results[i], true
+// stall notes that some keys have not answered in time.
+func (q *Across) stall(keys []int) {
+	q.stalled = q.queuesAt(keys)
+	q.handover.stalledWrite = q.attempt.phase == holding
+	for _, j := range q.jobs {
+		if j.usesAny(q.stalled) {
+			j.interruptions++
+		}
 	}
-	return r, false
+}
+
+// firstFailure returns the first result that does not say what the owners have decided. It prefers an error to a missing result.
+func firstFailure(results []core.Result) (r core.Result, found bool) {
+	for i := range results {
+		if results[i].Guarded == nil && r.Code == noResult {
+			r, found = results[i], true
+		}
+	}
+	return r, found
 }
 
 // proceed goes on after requests that have all succeeded.
@@ -215,7 +347,10 @@ func (q *Across) proceed(results []core.Result) {
 }
 
 // reply ends the jobs that have run with their replies.
-func (q *Across) reply(r core.Result) { q.end(q.ran, Result{Result: r}) }
+func (q *Across) reply(r core.Result) {
+	q.end(q.ran, Result{Result: r})
+	q.handover = handover{}
+}
 
 // refuseAll ends the attempt, and all jobs with one reply.
 func (q *Across) refuseAll(reply onekey.Reply) {
@@ -226,19 +361,40 @@ func (q *Across) refuseAll(reply onekey.Reply) {
 	q.attempt.abandon()
 }
 
-// lose ends the attempt because another write has come first. Its jobs run again.
-func (q *Across) lose(now core.Now) {
+// lose ends the attempt because other writes have come first at some keys. Its jobs run again.
+func (q *Across) lose(now core.Now, keys []int) {
 	if q.attempt.losses > 0 {
 		q.lostAt = now.Mono
+		if q.attempt.phase == reading {
+			q.unused = nil // others compete for a key that the jobs only name, so it cannot be read without a reservation
+		}
 	}
 	for _, j := range q.jobs {
 		j.losses++
 	}
-	if !q.hasLateJob(now) {
-		// The next attempt takes over the reservations. If they ended in between, the writes that wait would come first again.
-		q.attempt.reserved = nil
+	q.handover = handover{lost: q.queuesAt(keys)}
+	q.dropLateJobs(now)
+	q.handOver()
+}
+
+// handOver ends an attempt that has certainly not committed. The next attempt takes over the reservations that its jobs need. If
+// they ended in between, the writes that wait would come first again.
+func (q *Across) handOver() {
+	a := &q.attempt
+	if a.losses > 0 {
+		needed := make([]bool, len(a.keys))
+		for _, j := range q.jobs {
+			if j.usesAny(q.stalled) {
+				continue
+			}
+			for _, k := range j.queues {
+				needed[q.indexes[k]] = true
+			}
+		}
+		a.reserved = slices.DeleteFunc(a.reserved, func(i int) bool { return needed[i] })
+		q.handover.reserved = a.losses
 	}
-	q.attempt.abandon()
+	a.abandon()
 }
 
 // giveUp ends the attempt because the requests for some keys have failed. It returns the pause before the next call of Next.
@@ -248,31 +404,44 @@ func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Dura
 		q.noteTimeout(now)
 	}
 	if a.phase == committing && r.Outcome == core.Unknown {
-		// The commit may have succeeded. So the holds stay until somebody asks the last key, and all jobs that have run
+		// The commit may have succeeded. So the holds stay until somebody asks the last key, and all jobs that may have written
 		// fail, also those without that key. A second run would apply them twice.
 		a.enter(ended)
-		return q.fail(now, q.ran, r)
+		q.handover = handover{}
+		return q.failShared(now, q.ran, r)
 	}
-	a.abandon()
-	if r.Code == core.CodeTimeout {
-		return q.failRead(now, 1, r)
+	var pause time.Duration
+	switch r.Code {
+	case noResult:
+	case core.CodeTimeout:
+		q.failRead(now, 1, r)
+	default:
+		pause = q.failJobsWith(now, failedKeys, r)
 	}
-	return q.failJobsWith(now, failedKeys, r)
+	if pause > 0 { // other writes must not wait for an overloaded node
+		q.handover = handover{}
+		a.abandon()
+		return pause
+	}
+	q.handover.closed = true
+	q.handOver()
+	return 0
 }
 
-// failJobsWith fails the jobs that have one of some keys. The others run again, because their own keys may work.
+// failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.
 func (q *Across) failJobsWith(now core.Now, keys []int, r core.Result) time.Duration {
-	hasFailed := func(k *keyQueue) bool { return slices.Contains(keys, q.indexes[k]) }
-	var failing, others []*Job
-	for _, j := range q.jobs {
-		if slices.ContainsFunc(j.queues, hasFailed) {
-			failing = append(failing, j)
-		} else {
-			others = append(others, j)
+	failed := q.queuesAt(keys)
+	affected, others := split(q.jobs, func(j *Job) bool { return j.usesAny(failed) })
+	q.jobs = slices.Concat(affected, others)
+	pause := q.failRead(now, len(affected), r)
+	q.sortJobs()
+	if pause > 0 && len(others) > 0 {
+		// Only the patient jobs of an overloaded shard need to wait.
+		for k := range q.stalled {
+			failed[k] = true
 		}
+		q.stalled = failed
+		return 0
 	}
-	q.jobs = slices.Concat(failing, others)
-	pause := q.failRead(now, len(failing), r)
-	q.sortJobs() // patient jobs may have stayed
 	return pause
 }

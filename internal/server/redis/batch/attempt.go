@@ -16,14 +16,20 @@ const (
 
 	// maxWrittenBytes is the size of the new values after which no further job runs in an attempt, so that its holds stay short.
 	maxWrittenBytes = 1 << 20
+
+	// noResult is the code of a request whose attempt was interrupted.
+	noResult core.Code = 0
 )
 
 // attempt has the steps of an Across, and knows nothing about jobs. It names keys by their indexes.
 type attempt struct {
-	id       uint64
-	database uint8
-	keys     []core.Key
-	losses   uint32
+	id              uint64
+	database        uint8
+	keys            []core.Key
+	losses          uint32
+	hasTurn         bool // it has waited on the waitlist of a key
+	holdsFirstAlone bool // it sends the other holds when the first one has succeeded
+	probesDisks     bool // its probe is a write
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
@@ -37,9 +43,10 @@ type attempt struct {
 	readBytes int                 // of their data
 	values    onekey.Values       // after the jobs
 
+	used []int // by the jobs, in the order of their writes
+
 	// These are ascending.
-	used     []int // before the jobs have run, the keys that it reserves
-	reserved []int // the keys that may have a reservation
+	reserved []int // the keys that may have a reservation, or a place on their waitlist
 	held     []int // the keys that may have a hold
 
 	cleanUpFailed bool // a request has failed after the attempt was decided
@@ -50,7 +57,9 @@ type phase uint8
 
 const (
 	beginning  phase = iota
-	reserving        // after a loss, it keeps others from its keys, and waits for their holds
+	probing          // it waits until a stalled key answers
+	waiting          // after a loss, it waits for its turn at one key, and then begins again
+	reserving        // after a further loss, it keeps others from its keys, and waits for their holds
 	reading          // all keys
 	running          // the jobs
 	checking         // the jobs have written nothing, so it only reads the stamps again
@@ -96,14 +105,8 @@ func (a *attempt) prepareValues(now core.Now) {
 	}
 }
 
-// plan chooses the keys and the phase that follow the jobs.
+// plan chooses the phase that follows the jobs.
 func (a *attempt) plan() {
-	a.used = nil
-	for i := range a.values {
-		if a.values[i].Used {
-			a.used = append(a.used, i)
-		}
-	}
 	if slices.ContainsFunc(a.used, a.writes) {
 		a.enter(holding)
 	} else {
@@ -127,6 +130,9 @@ func (a *attempt) advance() {
 		return
 	}
 	switch a.phase {
+	case waiting:
+		a.hasTurn = true
+		a.enter(beginning)
 	case reserving:
 		a.enter(reading)
 	case reading:
@@ -139,18 +145,20 @@ func (a *attempt) advance() {
 		a.enter(dropping)
 	case checking, dropping, releasing:
 		a.enter(ended)
-	case beginning, running, ended:
+	case beginning, probing, running, ended:
 	}
 }
 
 // targets returns the keys that get a request in the present phase.
 func (a *attempt) targets() (keys []int) {
 	switch a.phase {
-	case reading:
+	case probing, reading:
 		for i := range a.keys {
 			keys = append(keys, i)
 		}
-	case reserving, checking:
+	case waiting, reserving:
+		return a.reserved
+	case checking:
 		return a.used
 	case holding:
 		return a.used[:len(a.used)-1]
@@ -176,15 +184,11 @@ func (a *attempt) targets() (keys []int) {
 // nextRequests returns the next requests of the present phase.
 func (a *attempt) nextRequests() []*core.Request {
 	n := min(len(a.remaining), maxStepsAtOnce)
-	if a.phase == holding && len(a.held) == 0 {
-		// The first hold goes alone, so that one of two attempts with the same keys loses before it holds any.
+	if a.phase == holding && len(a.held) == 0 && a.holdsFirstAlone {
 		n = 1
 	}
 	a.asked = a.remaining[:n]
 	a.remaining = a.remaining[n:]
-	if a.phase == reserving {
-		a.reserved = append(a.reserved, a.asked...)
-	}
 	a.sent = nil
 	for _, i := range a.asked {
 		a.sent = append(a.sent, a.request(i, a.step(i)))
@@ -195,6 +199,8 @@ func (a *attempt) nextRequests() []*core.Request {
 // step returns what the present phase does with a key.
 func (a *attempt) step(i int) (s core.GuardedStep) {
 	switch a.phase {
+	case waiting:
+		s.Kind = core.WaitStep
 	case reserving, reading:
 		if a.isReserved(i) {
 			s.Losses = a.losses
@@ -212,7 +218,7 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 		s.Kind = core.InstallStep
 	case dropping:
 		s.Kind = core.DropReceiptStep
-	case releasing:
+	case releasing, probing: // a probe has nothing to release, but the owners sync their disks for it
 		s.Kind = core.ReleaseStep
 	case beginning, running, checking, ended:
 	}
@@ -221,10 +227,13 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 
 // request returns the request for a step.
 func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
+	if a.phase == probing && !a.probesDisks {
+		return &core.Request{Op: core.OpGuardedGet, Key: a.keys[i], Guarded: &core.Guarded{Database: a.database}}
+	}
 	s.ID = a.id
 	s.Large = a.isLarge()
 	q := &core.Request{Op: core.OpGuardedWrite, Key: a.keys[i], Guarded: &core.Guarded{Database: a.database, Step: &s}}
-	if s.Kind == core.ReadStep {
+	if s.Kind == core.ReadStep || s.Kind == core.WaitStep {
 		q.Op = core.OpGuardedGet
 	}
 	if s.Writes {
@@ -269,15 +278,16 @@ func (a *attempt) keysWith(code core.Code, results []core.Result) (keys []int) {
 	return keys
 }
 
-// hasLost reports whether a key has changed since the attempt has read it.
-func (a *attempt) hasLost(results []core.Result) bool {
-	for n, r := range results {
-		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[a.asked[n]].Stamp
+// lostKeys returns the keys that have changed since the attempt has read them, or for which other attempts compete.
+func (a *attempt) lostKeys(results []core.Result) (keys []int) {
+	for n, i := range a.asked {
+		r := &results[n]
+		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[i].Stamp
 		if hasNewStamp || r.Code == core.CodeConditionFailed {
-			return true
+			keys = append(keys, i)
 		}
 	}
-	return false
+	return keys
 }
 
 // lacksReceiptSpace reports whether the last key has refused the commit although it is unchanged.

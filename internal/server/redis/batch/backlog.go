@@ -17,6 +17,9 @@ const (
 	// deadline of its jobs, and then the outcome is unknown for all of them.
 	lateShare = 10
 
+	// slowLateShare is the most that a job must have left if writes are slow: a quarter.
+	slowLateShare = 4
+
 	// While the node is overloaded, the first pause is firstPause, and each further one twice as long.
 	firstPause = 5 * time.Millisecond
 	lastPause  = 500 * time.Millisecond
@@ -34,8 +37,9 @@ type backlog struct {
 	key    core.Key
 	random *rand.Rand
 
-	jobs  []*Job // in the order of their arrival
-	fresh int    // the number of jobs at the front that can be answered from what the latest request has found
+	jobs   []*Job // in the order of their arrival
+	fresh  int    // the number of jobs at the front that can be answered from what the latest request has found
+	spared int    // the number of jobs at the front whose request has failed because of other jobs
 
 	history
 }
@@ -45,6 +49,7 @@ type history struct {
 	unanswered bool          // the latest request has timed out, and has not waited for other writes
 	answeredAt time.Duration // Mono at which a request has last ended in another way
 	lostAt     time.Duration // Mono at which writes have last kept losing, or have waited for others
+	writeTime  time.Duration // how long the latest successful write took
 	pause      time.Duration // the latest one; 0: the node has accepted the latest request
 }
 
@@ -61,7 +66,13 @@ func (q *backlog) left(now core.Now, j *Job) time.Duration {
 
 // isLate reports whether the first job has too little time left.
 func (q *backlog) isLate(now core.Now) bool {
-	return q.left(now, q.jobs[0]) < q.limits.Timeout/lateShare
+	needed := q.limits.Timeout / lateShare
+	forWrite := min(q.writeTime*3/2, q.limits.Timeout/slowLateShare)
+	if youngest := q.jobs[len(q.jobs)-1]; q.left(now, youngest) > 2*forWrite {
+		// The deadline of the first job would cut off a write for which the others have enough time.
+		needed = max(needed, forWrite)
+	}
+	return q.left(now, q.jobs[0]) < needed
 }
 
 // noteResult notes how the latest request has ended.
@@ -81,7 +92,7 @@ func (q *backlog) noteResult(now core.Now, r *core.Result) {
 // failRead is fail for a read. A timeout ends only the first job, because the others have later deadlines.
 func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
 	if r.Outcome = core.NotWritten; r.Code != core.CodeTimeout {
-		return q.fail(now, n, r)
+		return q.failShared(now, n, r)
 	}
 	q.endLate(r)
 	return 0
@@ -133,4 +144,5 @@ func (q *backlog) end(n int, r Result) {
 	}
 	clear(q.jobs[:n])
 	q.jobs, q.fresh = q.jobs[n:], max(0, q.fresh-n)
+	q.spared = max(0, q.spared-n)
 }

@@ -22,13 +22,20 @@ type Job struct {
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
 
-	reply  onekey.Reply // of the latest try
-	losses uint32       // tries whose write has lost
-	lap    lap          // the Runner sets it
+	reply   onekey.Reply // of the latest try
+	needs   needs        // of the latest try
+	losses  uint32       // tries whose write has lost
+	refused bool         // it has shared a request that an overloaded node has refused
+	lap     lap          // the Runner sets it
 
 	// The Scheduler sets these fields of a job with several keys.
-	serial uint64      // grows with each job
-	queues []*keyQueue // one for each key
+	serial        uint64      // grows with each job
+	queues        []*keyQueue // one for each key
+	interruptions int         // how often one of its keys has stalled an attempt
+}
+
+func (j *Job) usesAny(keys map[*keyQueue]bool) bool {
+	return slices.ContainsFunc(j.queues, func(k *keyQueue) bool { return keys[k] })
 }
 
 func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }

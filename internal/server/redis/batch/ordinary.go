@@ -39,6 +39,7 @@ type Ordinary struct {
 	sent    *types.Transaction // of the latest request; nil: it was a read
 	sentFor int                // the number of jobs at the front that this request serves
 	wall    time.Duration      // from which its expiries were computed
+	sentAt  time.Duration      // Mono
 	alone   int                // the number of further writes that must have only one job
 
 	// A script that calls TIME needs a snapshot with the owner's clock. An empty transaction then takes the place of the read.
@@ -109,9 +110,9 @@ func (q *Ordinary) needsClock() bool { return q.usesTime && mayWrite(q.jobs) }
 // read returns the request that gets the key for all jobs.
 func (q *Ordinary) read(now core.Now) (*core.Request, time.Duration) {
 	if q.fetching = q.needsClock(); q.fetching {
-		return q.send(now, len(q.jobs), &types.Transaction{})
+		return q.send(now, len(q.sharing()), &types.Transaction{})
 	}
-	return q.send(now, len(q.jobs), nil)
+	return q.send(now, len(q.sharing()), nil)
 }
 
 // clock returns the TIME of a script.
@@ -130,7 +131,7 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 		v = onekey.ValueOf(q.known)
 		env.Clock, q.usesTime = q.clock, false
 	}
-	for _, j := range q.jobs {
+	for _, j := range q.sharing() {
 		joins := q.alone == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
 		if n > 0 && (!joins || q.partial && n == q.fresh) {
 			break
@@ -162,6 +163,7 @@ func (q *Ordinary) newEnv() onekey.Env {
 // send returns the request for the first n jobs: a transaction, or a read if t is nil.
 func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Request, time.Duration) {
 	q.sent, q.sentFor = t, n
+	q.sentAt = now.Mono
 	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true, ForWrite: true}}
 	if t != nil {
 		r = &core.Request{Op: core.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
@@ -216,19 +218,30 @@ func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
 func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
 	q.known = nil
 	q.alone = max(0, q.alone-1)
-	causedByOneJob := r.Code == core.CodeSetTooLarge || r.Code == core.CodeRefused || r.Code == core.CodeWrongType || r.Code == core.CodeNotNumber
 	switch {
 	case r.Code == core.CodeOK:
+		q.writeTime = now.Mono - q.sentAt
 		if len(q.sent.Expected) == 0 {
 			q.computeReplies(r.Found)
 		}
 		q.end(q.sentFor, Result{Result: r})
-	case causedByOneJob && r.Outcome == core.NotWritten && q.sentFor > 1:
+	case dependsOnSteps(r.Code) && r.Outcome == core.NotWritten && q.sentFor > 1:
 		q.alone = q.sentFor
 	default:
-		return q.fail(now, q.sentFor, r)
+		return q.failShared(now, q.sentFor, r)
 	}
 	return 0
+}
+
+// dependsOnSteps reports whether a transaction may be refused with a code because of the steps of a single job.
+func dependsOnSteps(code core.Code) bool {
+	switch code {
+	case core.CodeSetTooLarge, core.CodeRefused, core.CodeWrongType, core.CodeNotNumber,
+		core.CodeWrongClock, core.CodeUnsupported, core.CodeStorageFull:
+		return true
+	default:
+		return false
+	}
 }
 
 // computeReplies runs the jobs that were written on what their owner has found, which may be nil.

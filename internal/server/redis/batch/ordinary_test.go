@@ -23,6 +23,7 @@ func TestOrdinary(t *testing.T) {
 	read, written := exchange{-1, core.Result{Code: core.CodeOK}}, core.Result{Code: core.CodeOK, Outcome: core.Written, Found: five}
 	changed := core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Found: five}
 	unknown, tooLarge := core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.NotExecuted(core.CodeSetTooLarge)
+	wrongClock := core.NotExecuted(core.CodeWrongClock)
 	exists := func(unconfirmed bool) exchange {
 		set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("5")})
 		return exchange{-1, core.Result{Code: core.CodeOK, Set: set, Found: five, Unconfirmed: unconfirmed}}
@@ -42,6 +43,7 @@ func TestOrdinary(t *testing.T) {
 	}{
 		"jobs share a write":           {incr, []exchange{{2, written}}, []string{"6", "7"}},
 		"a limit fails only its job":   {incr, []exchange{{2, tooLarge}, {1, tooLarge}, {1, written}}, []string{"set_too_large", "6"}},
+		"so does a wrong clock":        {incr, []exchange{{2, wrongClock}, {1, wrongClock}, {1, written}}, []string{"wrong_clock", "6"}},
 		"no snapshot":                  {incr, []exchange{{2, core.Result{Code: core.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
 		"no retry after unknown":       {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
 		"a pending write is confirmed": {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},

@@ -91,12 +91,15 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedV
 	env := newEnv(began.Wall, q.limits.MaxBytes, q.random)
 	v = start
 	blind := condition == core.Always || condition == core.IfExists
-	for _, j := range q.jobs {
+	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
 		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime) {
 			break
 		}
+		before := v
 		v, j.reply = j.Apply(v, env)
+		j.needs = needs{}
+		j.needs.add(&before, &v)
 		applied++
 		switch {
 		case !onekey.Same(start, v):
@@ -155,6 +158,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 	n := q.sent.written
 	switch r.Code {
 	case core.CodeOK:
+		q.writeTime = now.Mono - q.sent.began
 		v := onekey.Visible(q.sent.value)
 		if v.Exists() {
 			v.Version, v.Time = r.Guarded.Version, r.Guarded.Time
@@ -173,7 +177,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 		}
 	default:
 		q.known, q.fresh = nil, 0
-		return q.fail(now, n, r)
+		return q.failShared(now, n, r)
 	}
 	return 0
 }

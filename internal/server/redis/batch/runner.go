@@ -136,7 +136,7 @@ func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 			request.Connection = connection
 		}
 		watch.sending(requests...)
-		results := r.doAll(requests, timeout)
+		results := r.doAll(q, requests, timeout)
 		watch.answered(requests, results...)
 		if pause := q.Finish(r.now(), results); pause > 0 {
 			r.pause(pause)
@@ -154,16 +154,30 @@ func (r *Runner) pause(d time.Duration) {
 	}
 }
 
-// doAll executes requests at the same time.
-func (r *Runner) doAll(requests []*core.Request, timeout time.Duration) []core.Result {
+// doAll executes the requests of an attempt at the same time. Some results are missing if the Scheduler interrupts it.
+func (r *Runner) doAll(q *Across, requests []*core.Request, timeout time.Duration) []core.Result {
+	step := NewStep(r.now(), len(requests))
 	results := make([]core.Result, len(requests))
-	var others sync.WaitGroup
-	for i := 1; i < len(requests); i++ {
-		others.Go(func() { results[i] = r.options.Do(requests[i], timeout) })
+	answered := make(chan int, len(requests))
+	for i, request := range requests {
+		r.running.Go(func() {
+			results[i] = r.options.Do(request, timeout)
+			answered <- i
+		})
 	}
-	results[0] = r.options.Do(requests[0], timeout)
-	others.Wait()
-	return results
+	check := time.NewTicker(StallCheck)
+	defer check.Stop()
+	for done := false; !done; {
+		select {
+		case i := <-answered:
+			done = step.Add(r.now(), i, results[i])
+		case <-check.C:
+			r.mu.Lock()
+			done = len(answered) == 0 && r.scheduler.Interrupt(r.now(), q, step)
+			r.mu.Unlock()
+		}
+	}
+	return step.Results
 }
 
 // take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs. Then its goroutine must end.

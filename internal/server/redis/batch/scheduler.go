@@ -8,13 +8,13 @@ import (
 )
 
 // Scheduler decides when the jobs with several guarded keys run, and which of them share an attempt. Jobs with a common key take
-// effect in the order of their arrival, and a key belongs to one attempt at a time. So a busy key has one competitor for each node,
-// however many clients use it.
+// effect in the order of their arrival, unless another key stalls them. A key belongs to one attempt at a time. So a hot key has one
+// competitor per node, however many clients use it.
 //
 // It is a state machine without IO. Its user runs each Across that it returns, all at the same time, by repeating these steps:
 //
 //  1. Call Fill, Across.Next and Release. Stop if Next has returned no requests.
-//  2. Execute the requests at the same time.
+//  2. Execute the requests at the same time, and collect their results in a Step, until all have arrived or Interrupt returns true.
 //  3. Call Across.Finish, and pause as it says.
 //
 // The Scheduler neither runs nor ends a job, so its user may hold a lock during its methods.
@@ -30,6 +30,7 @@ type keyQueue struct {
 	name    name
 	waiting []*Job  // in the order of their arrival
 	user    *Across // nil: no attempt has the key
+	parked  []*Job  // they have arrived while the user is a probe, and are in no queue
 }
 
 // NewScheduler returns the Scheduler of a node.
@@ -42,52 +43,91 @@ func NewScheduler(l Limits, random *rand.Rand) *Scheduler {
 func (s *Scheduler) Add(j *Job) []*Across {
 	s.added++
 	j.serial = s.added
-	for _, key := range j.Keys() {
+	if !s.enqueue(j) || !j.isNext(nil) {
+		return nil
+	}
+	return s.start([]*Job{j}, &Across{})
+}
+
+// enqueue puts a job into the queues of its keys. It reports false if the job must wait for a probe instead.
+func (s *Scheduler) enqueue(j *Job) bool {
+	j.queues = nil
+	keys := j.Keys()
+	for _, key := range keys {
+		if k := s.keys[name{j.Database, string(key)}]; k != nil && k.user != nil && k.user.isProbe {
+			k.parked = append(k.parked, j)
+			return false
+		}
+	}
+	for _, key := range keys {
 		n := name{j.Database, string(key)}
 		k := s.keys[n]
 		if k == nil {
 			k = &keyQueue{name: n}
 			s.keys[n] = k
 		}
-		k.waiting = append(k.waiting, j)
+		at, _ := slices.BinarySearchFunc(k.waiting, j, byArrival)
+		k.waiting = slices.Insert(k.waiting, at, j)
 		j.queues = append(j.queues, k)
 	}
-	if !j.isNext(nil) {
-		return nil
-	}
-	return s.start([]*Job{j}, &Across{})
+	return true
 }
 
-// Fill gives an attempt the jobs that have arrived while it has read its keys, if they need no further key.
+// Fill gives an attempt the jobs that have arrived while it has waited for its turn. After it has read its keys, it gets only those that
+// need no further key.
 func (s *Scheduler) Fill(q *Across) {
-	if q.attempt.phase == running {
+	a := &q.attempt
+	switch {
+	case q.handover.closed:
+	case a.phase == beginning && a.hasTurn:
+		q.gather(firstJobs(q.queues), core.SmallTransactionKeys)
+	case a.phase == running:
 		q.gather(firstJobs(q.queues), len(q.queues))
+	}
+	if a.phase == running {
+		for i, k := range q.queues {
+			q.waiters[i] = len(k.waiting)
+		}
 	}
 }
 
 // Release takes back the keys of an attempt as soon as it is decided, with the jobs that it has not ended. It returns the attempts
 // that follow. They need not wait until q has ended its holds, because their reads do.
-func (s *Scheduler) Release(q *Across) []*Across {
-	if !q.attempt.isDecided() {
+func (s *Scheduler) Release(q *Across) (following []*Across) {
+	if !q.attempt.isDecided() || q.queues == nil {
 		return nil
 	}
+	changed := slices.Clone(q.queues)
 	for _, k := range q.queues {
 		k.user = nil
+		if !q.stalled[k] {
+			continue
+		}
+		if probe, left := s.startProbe(q, k); probe != nil {
+			following = append(following, probe)
+			changed = append(changed, left...)
+		}
 	}
+	if q.isProbe {
+		changed = append(changed, s.endProbe(q)...)
+	}
+
 	// The remaining jobs stay together, so that their next attempt takes over the reservations of this one.
-	var following []*Across
-	candidates := firstJobs(q.queues)
+	candidates := firstJobs(changed)
 	if len(q.jobs) > 0 {
 		retry := s.newAcross(q)
+		retry.handover = q.handover
 		for _, j := range q.jobs {
 			retry.take(j)
 		}
-		candidates = retry.gather(candidates, core.SmallTransactionKeys)
+		if !retry.handover.closed {
+			candidates = retry.gather(candidates, core.SmallTransactionKeys)
+		}
 		following = append(following, retry)
 	}
 	following = append(following, s.start(candidates, q)...)
 
-	for _, k := range q.queues {
+	for _, k := range changed {
 		if k.user == nil && len(k.waiting) == 0 {
 			delete(s.keys, k.name)
 		}

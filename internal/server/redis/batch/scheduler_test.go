@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,11 +14,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // stepLog is a Runner whose steps each take one trip. They succeed, and find all keys missing, unless answer says otherwise.
 type stepLog struct {
-	runner *Runner
+	runner  *Runner
+	patient bool // of new jobs
 
 	mu      sync.Mutex
 	answer  func(key string, s *core.GuardedStep) core.Result // a result without a code stands for the usual one
@@ -41,7 +44,7 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 
 func (l *stepLog) do(q *core.Request, left time.Duration) core.Result {
 	l.mu.Lock()
-	step := q.Guarded.Step
+	step := cmp.Or(q.Guarded.Step, &core.GuardedStep{}) // a probe may be a plain read
 	l.steps[step.Kind] = append(l.steps[step.Kind], q.Key.String())
 	r := l.answer(q.Key.String(), step)
 	l.mu.Unlock()
@@ -65,7 +68,7 @@ func (l *stepLog) add(command string, lists ...string) {
 			c, _ := spec.Parse([][]byte{[]byte(command), []byte(key)})
 			commands = append(commands, c)
 		}
-		l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Done: func(r Result) {
+		l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Patient: l.patient, Done: func(r Result) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.ended = append(l.ended, keys)
@@ -100,8 +103,8 @@ func TestJobsWithACommonKeyShareAttempts(t *testing.T) {
 		if commits := len(l.steps[core.CommitStep]); commits != 3 || !slices.Equal(l.ended, jobs) {
 			t.Errorf("%d commits end the jobs in the order %q", commits, l.ended)
 		}
-		if first := l.steps[core.HoldStep][1]; first != "visits" {
-			t.Errorf("the shared attempt first holds %s", first)
+		if last := l.steps[core.CommitStep][1]; last != "visits" {
+			t.Errorf("the shared attempt commits at %s", last)
 		}
 		if got := l.results["user5 visits"].Reply.Items; got[0].Number != 1 || got[1].Number != 5 {
 			t.Errorf("the fifth job of an attempt gets %+v", got)
@@ -125,7 +128,7 @@ func TestJobsWaitOnlyForEarlierOnesWithACommonKey(t *testing.T) {
 }
 
 func TestFailedKeyFailsOnlyItsJobs(t *testing.T) {
-	for _, kind := range []core.StepKind{core.ReadStep, core.CommitStep} {
+	for _, kind := range []core.StepKind{core.ReadStep, core.HoldStep} {
 		withSteps(t, func(t *testing.T, l *stepLog) {
 			l.answer = func(key string, s *core.GuardedStep) core.Result {
 				if key == "z" && s.Kind == kind {
@@ -218,7 +221,61 @@ func TestOlderJobsGetPriorityAfterALoss(t *testing.T) {
 		q := &Across{backlog: backlog{jobs: []*Job{{losses: losses}}}}
 		return q.priority(core.Now{Mono: age})
 	}
-	if old, young, untried := priority(1, timeout/2), priority(3, trip), priority(0, timeout/2); old <= young || untried != 0 {
-		t.Errorf("an old job has the priority %d, a young one %d, and an old one without a loss %d", old, young, untried)
+	if old, young := priority(1, timeout/2), priority(3, trip); old <= young {
+		t.Errorf("an old job has the priority %d, and a young one %d", old, young)
 	}
+}
+
+// Jobs with failing keys arrive faster than attempts end. The first one runs alone.
+func TestRetryingClientsDoNotStopOthers(t *testing.T) {
+	long.Only(t)
+	for _, kind := range []core.StepKind{core.ReadStep, core.HoldStep} {
+		for _, code := range []core.Code{core.CodeNoMajority, core.CodeStorageFull, core.CodeOverloaded, core.CodeTimeout} {
+			withSteps(t, func(t *testing.T, l *stepLog) {
+				l.patient = true
+				l.answer = func(key string, s *core.GuardedStep) core.Result {
+					isWrite := s.Kind != core.ReadStep
+					if strings.HasPrefix(key, "bad") && (isWrite || kind == core.ReadStep) {
+						return core.NotExecuted(code)
+					}
+					return core.Result{}
+				}
+				const pairs = 100
+				for i := range pairs {
+					l.add("incr", fmt.Sprint("a bad", i), fmt.Sprint("a good", i))
+					time.Sleep(trip)
+				}
+				l.runner.Wait()
+				for i := range pairs {
+					good, bad := l.results[fmt.Sprint("a good", i)], l.results[fmt.Sprint("a bad", i)]
+					if good.Code != core.CodeOK || bad.Outcome != core.NotWritten {
+						t.Fatalf("step %d fails with %v: the jobs of pair %d end with %v and %v, %v", kind, code, i, good.Code, bad.Code, bad.Outcome)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestJobsOfAStalledKeyReturnInTheirOrder(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		recovers := time.Now().Add(timeout / 2)
+		l.runner.options.Do = func(q *core.Request, left time.Duration) core.Result {
+			if q.Key.String() == "slow" {
+				time.Sleep(time.Until(recovers))
+			}
+			return l.do(q, left)
+		}
+		l.add("incr", "a slow", "a b slow", "a c")
+		time.Sleep(timeout / 3)
+		l.run("incr", "slow a", "a b")
+		if want := []string{"a c", "a b", "a slow", "a b slow", "slow a"}; !slices.Equal(l.ended, want) {
+			t.Errorf("the jobs end in the order %q; want %q", l.ended, want)
+		}
+		for keys, r := range l.results {
+			if r.Code != core.CodeOK {
+				t.Errorf("the job for %s ends with %v", keys, r.Code)
+			}
+		}
+	})
 }

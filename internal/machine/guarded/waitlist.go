@@ -1,0 +1,80 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// waitlist lets the attempts that compete for a key reserve it one after the other, in the order of their arrival. With priorities
+// alone, they would take the reservation from each other halfway, and the proposer's own node would get it most often.
+//
+// An attempt on the list has no hold and no reservation, so it cannot be part of a deadlock. Safety does not depend on the list.
+type waitlist struct {
+	// places outlast their proposals, because a distant sender is repeating its request for most of the time.
+	places []place
+	// busy says that the present reservation has come from the list. The first place waits for no other reservation, because
+	// attempts from the lists of other keys could follow each other for ever.
+	busy bool
+}
+
+// place is an attempt on a waitlist.
+type place struct {
+	attempt uint64
+	until   time.Duration // Mono; its node may have failed if it has not asked again by then
+}
+
+// join adds an attempt or renews its place, and reports whether that is the first one.
+func (l *waitlist) join(attempt uint64, until time.Duration) bool {
+	i := slices.IndexFunc(l.places, func(p place) bool { return p.attempt == attempt })
+	if i < 0 {
+		i = len(l.places)
+		l.places = append(l.places, place{attempt: attempt})
+	}
+	l.places[i].until = until
+	return i == 0
+}
+
+// leave removes an attempt, and reports whether it had a place.
+func (l *waitlist) leave(attempt uint64) bool {
+	before := len(l.places)
+	l.places = slices.DeleteFunc(l.places, func(p place) bool { return p.attempt == attempt })
+	return len(l.places) < before
+}
+
+func (l *waitlist) expire(now core.Now) {
+	l.places = slices.DeleteFunc(l.places, func(p place) bool { return p.until <= now.Mono })
+}
+
+// waitsOnList reports whether a core.WaitStep must wait for other attempts, and then keeps it.
+func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
+	if !p.Step.Is(core.WaitStep) {
+		return false
+	}
+	b := m.block(now, p.Key)
+	b.list.expire(now)
+	isFirst := b.list.join(p.Step.ID, now.Mono+b.patience(false))
+	b.list.busy = b.list.busy && b.isReserved(now)
+	if isFirst && !b.list.busy {
+		return false
+	}
+	b.add(now, p)
+	return true
+}
+
+// skipsList reports whether a proposal is the read of an attempt that reserves nothing, while other attempts compete for the key.
+// It would lose against them later, or make them lose.
+func (m *Machine) skipsList(now core.Now, p *proposal) bool {
+	if !p.Step.Is(core.ReadStep) || p.Step.Losses > 0 || m.view.Agreed < core.FormatRestarts {
+		return false
+	}
+	b := m.blocked[string(p.Key.Data())]
+	return b != nil && !m.hasReservation(p) && b.isContended(now)
+}
+
+// isContended reports whether an attempt has reserved the key, or waits on its list.
+func (b *blockedKey) isContended(now core.Now) bool {
+	b.list.expire(now)
+	return b.isReserved(now) || len(b.list.places) > 0
+}

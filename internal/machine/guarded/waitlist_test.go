@@ -1,0 +1,121 @@
+package guarded
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// sendStep submits a step without a write at node a, and delivers all messages.
+func (c *cluster) sendStep(kind core.StepKind, attempt uint64, losses uint32) *reply {
+	q := &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{Kind: kind, ID: attempt, Losses: losses}}}
+	if q.Guarded.Step.CleansUp() {
+		q.Op = core.OpGuardedWrite
+	}
+	r := c.submit("a", q)
+	c.Deliver(among("abc"))
+	return r
+}
+
+func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
+	c := newCluster(t, "abc")
+	attempts := []uint64{2, 1, 4, 3}
+	var waits []*reply
+	for _, attempt := range attempts {
+		waits = append(waits, c.sendStep(core.WaitStep, attempt, 0))
+	}
+	for turn, attempt := range attempts {
+		if r := c.sendStep(core.ReadStep, 9, 0); r.Code != core.CodeConditionFailed {
+			t.Errorf("a read that skips the list ends with %v", r.Code)
+		}
+		if turn != 1 { // this attempt gives up before it reserves the key
+			c.sendStep(core.ReadStep, attempt, 1)
+		}
+		c.run("abc", transactionPatience/2)
+		for i, wait := range waits {
+			if hasEnded := wait.Code != 0; hasEnded != (i <= turn) {
+				t.Errorf("in turn %d, wait %d has the code %v", turn, i, wait.Code)
+			}
+		}
+		c.sendStep(core.ReleaseStep, attempt, 0)
+	}
+	if r := c.sendStep(core.ReadStep, 9, 0); r.Code != core.CodeNotFound {
+		t.Errorf("after all turns a read ends with %v", r.Code)
+	}
+}
+
+func TestAbandonedTurnEnds(t *testing.T) {
+	for _, reserves := range []bool{false, true} {
+		c := newCluster(t, "abc")
+		c.sendStep(core.WaitStep, 1, 0)
+		if reserves {
+			c.sendStep(core.ReadStep, 1, 1)
+		}
+		next := c.sendStep(core.WaitStep, 2, 0)
+		c.run("abc", transactionPatience+2*maxHold)
+		if next.Code != core.CodeNotFound {
+			t.Errorf("the next attempt has the code %v", next.Code)
+		}
+		c.run("abc", 2*rememberBlocked)
+		if len(c.nodes["a"].blocked) > 0 {
+			t.Error("the proposer remembers the key")
+		}
+	}
+}
+
+func TestOlderFormatHasNoWaitlist(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines })
+	wait, read := c.sendStep(core.WaitStep, 1, 0), c.sendStep(core.ReadStep, 2, 0)
+	if write := c.create("a", "x"); wait.Code != core.CodeNotFound || read.Code != 0 || len(c.Queue) > 0 {
+		t.Errorf("the key is not reserved: the codes are %v, %v and %v", wait.Code, read.Code, write.Code)
+	}
+}
+
+// forwardedTo returns the nodes to which node d has sent requests other than pings, and forgets all messages.
+func (c *cluster) forwardedTo() (nodes []id.Node) {
+	for _, e := range c.Queue {
+		if p, ok := e.Msg.(*core.Propose); ok && p.BeginBy != longAgo {
+			nodes = append(nodes, e.To)
+		}
+	}
+	c.Queue = nil
+	return nodes
+}
+
+func TestTransactionsReturnToAnAvoidedOwner(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.judge("d", "abc", core.Alive)
+	owners := slices.Clone(c.nodes["d"].ownersOf(0))
+	c.nodes["d"].contact(owners[0]).avoided = c.Now + avoidFor
+	for _, step := range []*core.GuardedStep{{Kind: core.WaitStep}, nil} {
+		c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: step}})
+	}
+	if got := c.forwardedTo(); !slices.Equal(got, owners[:2]) {
+		t.Errorf("a step and a plain read go to %v; want %v", got, owners[:2])
+	}
+}
+
+func TestRequestWaitsForANearProposerWithDistantOwners(t *testing.T) {
+	const trip = 100 * time.Millisecond
+	c := newCluster(t, "abc")
+	c.judge("d", "abc", core.Alive)
+	d := c.nodes["d"]
+	first := d.ownersOf(0)[0]
+	c.setView("d", func(v *core.View) {
+		for i := range v.Peers {
+			if v.Peers[i].ID != first {
+				v.Peers[i].Trip = trip
+			}
+		}
+	})
+	c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.Now += 2 * trip
+	c.step("d", d.Tick)
+	if got := c.forwardedTo(); len(got) != 1 {
+		t.Errorf("within one round, the request goes to %v", got)
+	}
+}

@@ -1,0 +1,105 @@
+package batch
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+func at(mono time.Duration) func() core.Now {
+	return func() core.Now { return core.Now{Mono: mono} }
+}
+
+func succeeded() core.Result { return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{}} }
+
+// The first write fails, and its first command arrives again at once.
+func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
+	unknown := core.Result{Code: core.CodeStorageFull, Outcome: core.Unknown}
+	for _, tt := range []struct {
+		commands string // each follows the digit of its connection
+		failure  core.Result
+		want     string // the results after one further write
+	}{
+		{"1 set k 1 ex 9, 2 incr k, 3 get k", core.NotExecuted(core.CodeWrongClock), "wrong_clock 1 1"},
+		{"1 set k 1 ex 9, 1 incr k, 2 incr k", core.NotExecuted(core.CodeWrongClock), "wrong_clock wrong_clock 1"},
+		{"1 set k 5, 2 incr k", core.NotExecuted(core.CodeOverloaded), "overloaded 1"},
+		{"1 set k long, 2 set k 1", core.NotExecuted(core.CodeStorageFull), "storage_full OK"},
+		{"1 zadd k 1 a, 2 zcard k", core.NotExecuted(core.CodeUnsupported), "unsupported 0 1"},
+		{"1 set k 1, 2 incr k", core.NotExecuted(core.CodeNoMajority), "no_majority no_majority OK"},
+		{"1 set k 1, 2 exists k, 3 exists k, 3 incr k", unknown, "storage_full storage_full storage_full 0 OK"},
+	} {
+		q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
+		var got []string
+		add := func(command string) {
+			q.Add(&Job{Command: parse(command[2:]), Connection: core.Connection(command[0]), Done: func(r Result) { got = append(got, describeResult(r)) }})
+		}
+		write := func(result core.Result) {
+			for r, _ := q.Next(at(0)); !r.Op.IsWrite(); r, _ = q.Next(at(0)) {
+				q.Finish(core.Now{}, succeeded())
+			}
+			q.Finish(core.Now{}, result)
+		}
+		commands := strings.Split(tt.commands, ", ")
+		for _, command := range commands {
+			add(command)
+		}
+		write(tt.failure)
+		add(commands[0])
+		write(succeeded())
+		if strings.Join(got, " ") != tt.want {
+			t.Errorf("%s: got %q; want %s", tt.commands, got, tt.want)
+		}
+	}
+}
+
+func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		l.runner.options.Do = func(q *core.Request, left time.Duration) core.Result {
+			if q.Guarded.Write.Value.Expires != 0 {
+				return core.NotExecuted(core.CodeWrongClock)
+			}
+			return l.do(q, left)
+		}
+		var code core.Code
+		expiring := onekey.Transaction([]onekey.Command{parse("set a 1 ex 9"), parse("incr c")}, nil)
+		l.add("incr", "a b")
+		l.runner.Add(&Job{Command: expiring, Database: 1, Connection: 1, Done: func(r Result) { code = r.Code }})
+		l.run("incr", "a d")
+		if other := l.results["a d"].Code; code != core.CodeWrongClock || other != core.CodeOK {
+			t.Errorf("the job with the expiry ends with %v, and the other one with %v", code, other)
+		}
+	})
+}
+
+func TestStaleReadSparesJobsThatHaveSeenNothing(t *testing.T) {
+	q := NewOrdinary(Limits{Timeout: timeout, MaxBytes: 100}, core.NewKey("k"), newRandom())
+	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{})
+	for i, seen := range []version.Clock{{}, set.Clock} {
+		q.Add(&Job{Command: parse("get k"), Connection: core.Connection(i), Seen: seen, Done: func(Result) {}})
+	}
+	q.Next(at(0))
+	q.Finish(core.Now{}, core.NotExecuted(core.CodeStale))
+	if r, _ := q.Next(at(0)); r == nil || !r.Context.IsEmpty() {
+		t.Errorf("the next request is %+v", r)
+	}
+}
+
+func TestAlmostLateJobDoesNotCutOffASharedWrite(t *testing.T) {
+	const writeTime, now = timeout / 5, timeout * 85 / 100
+	q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
+	add := func(arrived time.Duration) {
+		q.Add(&Job{Command: parse("set k 1"), Arrived: arrived, Done: func(Result) {}})
+	}
+	add(0)
+	q.Next(at(now - writeTime))
+	q.Finish(at(now)(), succeeded())
+	add(0)
+	add(now)
+	if _, left := q.Next(at(now)); left < writeTime {
+		t.Errorf("the next write has only %v", left)
+	}
+}
