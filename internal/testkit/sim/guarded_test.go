@@ -22,13 +22,13 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
 		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,
 		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
-		"large transactions": s.Redis.Large,
+		"large transactions": s.Redis.Large, "interrupted attempts": s.Redis.Interrupted, "transactions that had to succeed": s.Redis.Contended,
 	} {
 		if n == 0 {
 			t.Errorf("guarded keys had no %s", what)
 		}
 	}
-	if min(s.Undisturbed, s.Redis.Contended) == 0 && !*dividedFlag { // the link between datacentres loses messages at any time
+	if min(s.Undisturbed, s.Redis.ContendedInFaults) == 0 && !*dividedFlag { // the link between datacentres loses messages at any time
 		t.Error("guarded keys had no undisturbed requests or transactions")
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// One in crowdShare groups of clients comes with a crowd, until a run has had maxCrowds. A last crowd follows the faults.
+	// One in crowdShare groups of clients comes with a crowd, until a run has had maxCrowds. redis_progress.go starts further ones.
 	crowdShare = 16
 	maxCrowds  = 2
 
@@ -24,12 +24,25 @@ const (
 // common to all, and the members of its own client. So the reply for member 0 is its place in the only possible order.
 type redisCrowd struct {
 	*redisKey
-	own [][]int // the members of each client
+	own     [][]int          // the members of each client
+	each    int              // the number of transactions of each client
+	retries int              // how many failed ones it repeats
+	ended   func(*redisCall) // is called when a client has its result
 }
 
-// startCrowd starts clients at all nodes, who do not pause. With large, the transactions of one client are large.
-func (r *redisRun) startCrowd(clients int, large bool) *redisCrowd {
-	c := &redisCrowd{redisKey: &redisKey{name: fmt.Sprint("crowd", len(r.crowds)), members: 1, clients: clients}}
+// startCrowd starts clients at all nodes, whose transactions may fail.
+func (r *redisRun) startCrowd(clients int, large bool) {
+	r.randomCrowds++
+	c := r.newCrowd(clients, large)
+	for _, own := range c.own {
+		r.increment(c, r.w.load.chooseNode(&client{rng: r.rng}), own, c.each, c.retries)
+	}
+}
+
+// newCrowd returns a crowd whose clients have not started. With large, the transactions of one client are large.
+func (r *redisRun) newCrowd(clients int, large bool) *redisCrowd {
+	k := &redisKey{name: fmt.Sprint("crowd", len(r.crowds)), members: 1, clients: clients, pace: redisPace{timeout: defaultRequest}}
+	c := &redisCrowd{redisKey: k, each: crowdCalls, ended: func(*redisCall) {}}
 	r.crowds = append(r.crowds, c)
 	for i := range clients {
 		keys := pick(r.rng, 1, 1, 2)
@@ -42,13 +55,12 @@ func (r *redisRun) startCrowd(clients int, large bool) *redisCrowd {
 			c.members++
 		}
 		c.own = append(c.own, own)
-		r.increment(c, r.w.load.chooseNode(&client{rng: r.rng}), own, crowdCalls)
 	}
 	return c
 }
 
 // increment sends some transactions of a client, one after the other.
-func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls int) {
+func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls, retries int) {
 	if calls == 0 {
 		c.clients--
 		return
@@ -57,37 +69,20 @@ func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls int) {
 	for _, member := range append([]int{0}, own...) {
 		call.commands = append(call.commands, redisCommand{[]string{"incr"}, member, member})
 	}
-	r.begin(c.redisKey, p, call, func() { r.increment(c, p, own, calls-1) })
+	r.begin(c.redisKey, p, call, func() {
+		c.ended(call)
+		if call.outcome == redisReplied || retries == 0 {
+			r.increment(c, p, own, calls-1, retries)
+			return
+		}
+		r.w.queue.push(r.w.now+drawTime(r.rng, 8*r.w.plan.Latency), func() { r.increment(c, p, own, calls, retries-1) })
+	})
 }
 
 func (r *redisRun) awaitCrowd(c *redisCrowd) {
 	for c.clients > 0 && !r.w.aborted {
 		r.w.runUntil(r.w.now + 50*time.Millisecond)
 	}
-}
-
-// checkProgress checks that all transactions of a crowd succeed when the cluster has healed.
-func (r *redisRun) checkProgress() {
-	w := r.w
-	if w.plan.Datacentres != nil {
-		return // their link never heals, as in checkAvailable
-	}
-	clients := pick(r.rng, 20, 100)
-	large := r.rng.IntN(2) == 0 && w.hasAgreed(core.FormatLines)
-	if w.plan.Calls.MaxRunning != 0 {
-		// A shard that runs one request at a time cannot read hundreds of keys within the timeout.
-		clients = 10
-		large = false
-	}
-	c := r.startCrowd(clients, large)
-	r.awaitCrowd(c)
-	for _, call := range c.calls {
-		if call.outcome != redisReplied && !w.aborted {
-			w.fail("progress", "one of %d clients with a common key gets an error after all faults have ended: %v", len(c.own), call)
-			return
-		}
-	}
-	r.stats.Contended += uint64(len(c.calls))
 }
 
 // checkCrowd reads and deletes the keys of a crowd, and judges its history. It reports whether the keys were available.

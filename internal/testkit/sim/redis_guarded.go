@@ -56,15 +56,29 @@ type redisRun struct {
 	keys      [4]*redisKey // in use; every second one has several members
 	all       []*redisKey
 	crowds    []*redisCrowd
-	nodes     map[*process]*redisNode // of their latest starts
-	serial    int                     // makes values unique
+	nodes     map[redisServer]*redisNode // of their latest starts
+	serial    int                        // makes values unique
 	busyUntil time.Duration
 	working   bool
+
+	randomCrowds int // the number of crowds that have come with a group of clients
+}
+
+// redisPace says how the processes run the jobs of a key.
+type redisPace struct {
+	timeout time.Duration
+	prompt  bool // their goroutines get each result at once
+}
+
+// redisServer names a redisNode. A process has one for each pace, and they share no keys.
+type redisServer struct {
+	p *process
+	redisPace
 }
 
 // redisNode is what a batch.Runner has in one start of a process.
 type redisNode struct {
-	p         *process
+	redisServer
 	gen       uint32
 	clock     func() core.Now
 	queues    map[string]*batch.Queue // of the keys with jobs
@@ -88,6 +102,7 @@ func (q singleQueue) Finish(now core.Now, results []core.Result) time.Duration {
 type redisKey struct {
 	name    string
 	members int
+	pace    redisPace
 	kind    redisKind // for which most of its commands are
 	latest  string    // the value of the latest SET
 	calls   []*redisCall
@@ -132,10 +147,14 @@ const (
 
 func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
 	commands := onekey.NewTable()
-	return &redisRun{
+	r := &redisRun{
 		w: w, send: send, rng: core.Stream(w.plan.Seed, "sim/guarded/redis"), stats: stats,
-		commands: commands, scripts: script.NewEngine(commands), nodes: map[*process]*redisNode{},
+		commands: commands, scripts: script.NewEngine(commands), nodes: map[redisServer]*redisNode{},
 	}
+	if !w.manual {
+		w.queue.push(w.plan.Warmup+faultPoll, r.pollFaults)
+	}
+	return r
 }
 
 // replaceKeys ends the histories of all keys so far.
@@ -172,7 +191,7 @@ func (r *redisRun) work() {
 		k.clients++
 		r.use(k, pick(rng, usual, w.load.chooseNode(&client{rng: rng})))
 	}
-	if len(r.crowds) < maxCrowds && rng.IntN(crowdShare) == 0 {
+	if r.randomCrowds < maxCrowds && rng.IntN(crowdShare) == 0 {
 		r.startCrowd(2+rng.IntN(30), rng.IntN(2) == 0)
 	}
 	w.queue.push(w.now+drawTime(rng, redisPause), r.work)
@@ -195,6 +214,7 @@ func (r *redisRun) chooseKey() *redisKey {
 	if k := r.keys[i]; k == nil || k.isUsedUp() {
 		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet, redisSorted)}
 		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
+		r.keys[i].pace.timeout = defaultRequest
 		r.all = append(r.all, r.keys[i])
 	}
 	return r.keys[i]
@@ -310,6 +330,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
 	job := &batch.Job{Command: r.parse(k, call), Database: core.DefaultDatabase, Patient: r.rng.IntN(2) == 0}
+	job.Connection = core.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
 			r.finish(k, call, job.ReadOnly, &result)
@@ -322,8 +343,8 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	job.Done = func(result batch.Result) {
 		w.queue.push(w.now+drawTime(r.rng, 2*w.plan.Latency), func() { finish(result) })
 	}
-	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(p, job) })
-	w.queue.push(w.now+longestRequest, func() {
+	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(redisServer{p, k.pace}, job) })
+	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
 		finish(batch.Result{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}})
 	})
 }
@@ -362,38 +383,39 @@ func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 }
 
 // add gives a job to the queue of its keys in a process, as batch.Runner does.
-func (r *redisRun) add(p *process, job *batch.Job) {
-	if !p.up { // the connection is refused
+func (r *redisRun) add(s redisServer, job *batch.Job) {
+	if !s.p.up { // the connection is refused
 		job.Done(batch.Result{Result: core.NotExecuted(core.CodeStopped)})
 		return
 	}
-	job.Arrived = r.w.mono(p)
-	n, key := r.nodeOf(p), string(job.Key)
+	job.Arrived = r.w.mono(s.p)
+	n, key := r.nodeOf(s), string(job.Key)
 	switch {
 	case len(job.Others) > 0:
 		r.stepAcross(n, n.scheduler.Add(job)...)
 	case n.queues[key] != nil:
 		n.queues[key].Add(job)
 	default:
-		n.queues[key] = batch.NewQueue(redisLimits(), job.Database, core.NewKey(key), r.rng)
+		n.queues[key] = batch.NewQueue(s.limits(), job.Database, core.NewKey(key), r.rng)
 		n.queues[key].Add(job)
 		r.step(n, key)
 	}
 }
 
-func redisLimits() batch.Limits {
-	return batch.Limits{Timeout: defaultRequest, MaxBytes: core.MaxGuardedBytes}
+func (p redisPace) limits() batch.Limits {
+	return batch.Limits{Timeout: p.timeout, MaxBytes: core.MaxGuardedBytes}
 }
 
 // nodeOf returns the queues of a running process.
-func (r *redisRun) nodeOf(p *process) *redisNode {
-	if n := r.nodes[p]; n == nil || n.gen != p.gen {
-		r.nodes[p] = &redisNode{
-			p: p, gen: p.gen, queues: map[string]*batch.Queue{}, scheduler: batch.NewScheduler(redisLimits(), r.rng),
+func (r *redisRun) nodeOf(s redisServer) *redisNode {
+	p := s.p
+	if n := r.nodes[s]; n == nil || n.gen != p.gen {
+		r.nodes[s] = &redisNode{
+			redisServer: s, gen: p.gen, queues: map[string]*batch.Queue{}, scheduler: batch.NewScheduler(s.limits(), r.rng),
 			clock: func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
 		}
 	}
-	return r.nodes[p]
+	return r.nodes[s]
 }
 
 // step executes the next request for a key, and goes on until its queue is empty.
@@ -429,8 +451,8 @@ func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request,
 			}
 		})
 	}
-	r.sendAll(p, requests, timeout, func(results []core.Result) {
-		after(r.drawWakeTime(requests[0]), func() {
+	r.sendAll(n, q, requests, timeout, func(results []core.Result) {
+		after(r.drawWakeTime(n, requests[0]), func() {
 			jobs := q.Len()
 			after(q.Finish(n.clock(), results), then)
 			if jobs-q.Len() > 1 {
@@ -441,8 +463,8 @@ func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request,
 }
 
 // drawWakeTime returns how late a queue gets a result. Some transactions are so slow that others abort or complete them.
-func (r *redisRun) drawWakeTime(q *core.Request) time.Duration {
-	if r.w.healing { // a slow process is a fault too
+func (r *redisRun) drawWakeTime(n *redisNode, q *core.Request) time.Duration {
+	if r.w.healing || n.prompt { // a slow process is a fault too
 		return 0
 	}
 	if q.Guarded.Step != nil && r.rng.IntN(40) == 0 {
@@ -451,9 +473,23 @@ func (r *redisRun) drawWakeTime(q *core.Request) time.Duration {
 	return drawTime(r.rng, pick(r.rng, 0, 0, 0, redisWakeTime))
 }
 
-// sendAll sends requests at the same time, and calls done with all their results.
-func (r *redisRun) sendAll(p *process, requests []*core.Request, timeout time.Duration, done func([]core.Result)) {
-	results, open := make([]core.Result, len(requests)), len(requests)
+// sendAll sends requests at the same time, and calls done with their results when all have arrived, or their attempt is interrupted.
+func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*core.Request, timeout time.Duration, done func([]core.Result)) {
+	step, ended := batch.NewStep(n.clock(), len(requests)), false
+	var check func()
+	check = func() {
+		attempt, isAcross := queue.(*batch.Across)
+		switch {
+		case ended || !isAcross:
+		case n.scheduler.Interrupt(n.clock(), attempt, step):
+			ended = true
+			r.stats.Interrupted++
+			done(step.Results)
+		default:
+			r.w.inProcess(n.p, r.w.now+batch.StallCheck, check)
+		}
+	}
+	check()
 	for i, q := range requests {
 		if q.Guarded.Write.Losses > 0 {
 			r.stats.Retries++
@@ -461,10 +497,10 @@ func (r *redisRun) sendAll(p *process, requests []*core.Request, timeout time.Du
 		if q.Guarded.Step != nil && q.Guarded.Step.Losses > 0 {
 			r.stats.Reservations++
 		}
-		r.send(p, q, timeout, func(result core.Result) {
-			results[i] = result
-			if open--; open == 0 {
-				done(results)
+		r.send(n.p, q, timeout, func(result core.Result) {
+			if !ended && step.Add(n.clock(), i, result) {
+				ended = true
+				done(step.Results)
 			}
 		})
 	}

@@ -21,6 +21,7 @@ type trouble struct {
 	node        [maxNodes]time.Duration
 	link        [maxNodes][maxNodes]time.Duration // by sender and receiver
 	delays      []delay                           // of recent messages, oldest first
+	guardedLost int                               // messages for guarded keys that were lost or late so far
 	wrongClock  time.Duration                     // of any node
 	clockJumped time.Duration                     // the same, by any amount
 	stops       [maxNodes]orderlyStop
@@ -47,6 +48,9 @@ func (t *trouble) observe(e event) {
 		if m := e.envelope.Req.Machine(); m == core.MachineCoordinator || m == core.MachineGuarded {
 			t.delays = slices.DeleteFunc(t.delays, func(d delay) bool { return d.until+2*longestRequest < t.now })
 			t.delays = append(t.delays, delay{1<<e.from | 1<<e.to, m, e.envelope.Partition, t.now + e.by})
+			if m == core.MachineGuarded {
+				t.guardedLost++
+			}
 		}
 	}
 }
