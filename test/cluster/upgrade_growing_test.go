@@ -60,7 +60,7 @@ func (g *growingKeys) add(p *process) {
 		return released.Change(ctx, p.Addr, released.Map, g.largeMap, "", fmt.Sprintf(`{"put":{%q:%q}}`, name, number))
 	})
 	g.u.until("a transaction through "+p.ID, func() error {
-		return g.sortedSets[0].CommandForBoth(ctx, p.Addr, &g.sortedSets[1], "ZADD", number, name)
+		return released.CommandForAll(ctx, p.Addr, g.sortedSets[:], "ZADD", number, name)
 	})
 	g.want.Fields = append(g.want.Fields, released.Field{Name: []byte(name), Value: []byte(number)})
 }

@@ -48,6 +48,7 @@ func releasedProgram(commit string) programBuild {
 // The programs are built once for all tests, and only if a test needs them.
 var (
 	latestProgram  = releasedProgram(released.LatestCommit())
+	sixthProgram   = releasedProgram(released.SixthCommit)
 	fifthProgram   = releasedProgram(released.FifthCommit)
 	fourthProgram  = releasedProgram(released.FourthCommit)
 	thirdProgram   = releasedProgram(released.ThirdCommit) // the last one that counts an empty disk as a copy

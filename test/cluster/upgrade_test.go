@@ -390,6 +390,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
 
+// TestUpgradeFromSixth does the same with the sixth release, which has no lines of decisions and no large transactions.
+func TestUpgradeFromSixth(t *testing.T) { upgradeAndBack(t, sixthProgram) }
+
 // TestUpgradeFromFifth does the same with the fifth release, which has no sorted sets and no log in front of pebble.
 func TestUpgradeFromFifth(t *testing.T) { upgradeAndBack(t, fifthProgram) }
 

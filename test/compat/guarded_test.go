@@ -19,15 +19,27 @@ import (
 // have committed and abort the others, as its release does, and then accept writes of all keys.
 func TestUnfinishedTransactions(t *testing.T) {
 	t.Parallel()
+	testSingleNodes(t, released.TransactionsArchive)
+	testSingleNodes(t, released.LargeTransactionsArchive)
+}
+
+// TestForcedDecision opens the directory of a node whose operator has accepted the loss of all voters.
+func TestForcedDecision(t *testing.T) {
+	t.Parallel()
+	testSingleNodes(t, released.ForcedDecisionArchive)
+}
+
+// testSingleNodes reads and changes the guarded keys in one archive of each release.
+func testSingleNodes(t *testing.T, archive string) {
 	for _, release := range releases(t) {
 		dir := t.TempDir()
-		if unpack(t, release, released.TransactionsArchive, dir) {
-			t.Run(release, func(t *testing.T) { testUnfinishedTransactions(t, release, dir) })
+		if unpack(t, release, archive, dir) {
+			t.Run(release+"/"+archive, func(t *testing.T) { testSingleNode(t, release, dir) })
 		}
 	}
 }
 
-func testUnfinishedTransactions(t *testing.T, release, dir string) {
+func testSingleNode(t *testing.T, release, dir string) {
 	n, err := released.StartAlone(t.Context(), program(t), dir)
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,8 @@ func releases(t *testing.T) (all []string) {
 		all = append(all, f.Name())
 	}
 	for _, commit := range []string{
-		released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.FifthCommit, released.LatestCommit(),
+		released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.FifthCommit, released.SixthCommit,
+		released.LatestCommit(),
 	} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))

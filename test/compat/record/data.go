@@ -49,7 +49,13 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 	}
 	begin("backup", func(nodes string) error { return recordBackup(ctx, program, nodes, archive("backup")) })
 	begin(released.TransactionsArchive, func(nodes string) error {
-		return recordTransactions(ctx, program, nodes, archive(released.TransactionsArchive))
+		return recordTransactions(ctx, program, nodes, archive(released.TransactionsArchive), 2)
+	})
+	begin(released.LargeTransactionsArchive, func(nodes string) error {
+		return recordTransactions(ctx, program, nodes, archive(released.LargeTransactionsArchive), largeTransactionKeys)
+	})
+	begin(released.ForcedDecisionArchive, func(nodes string) error {
+		return recordForcedDecision(ctx, program, nodes, archive(released.ForcedDecisionArchive))
 	})
 	begin("users", func(nodes string) error { return recordUsers(ctx, program, nodes, filepath.Join(unfinished, "users")) })
 	if err := all.Wait(); err != nil {

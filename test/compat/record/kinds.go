@@ -147,6 +147,9 @@ func counterKinds() []kind {
 		{name: "counter with a TTL", typ: released.Counter, write: func(w *writer) {
 			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "expires="+farExpiry().Format(time.RFC3339), `{"add":1}`)
 		}},
+		{name: "counter with a window", typ: released.Counter, write: func(w *writer) {
+			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "window=800000h", `{"add":1}`) // 91 years
+		}},
 		{name: "counter with hidden lives", typ: released.Counter, write: livesTwice(count)},
 		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.expireSoon() }},
 	}

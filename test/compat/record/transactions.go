@@ -21,22 +21,32 @@ const (
 	keyPairs = 16
 	// killAfter is the number of transactions of one pair after which the node is killed. By then the clients are out of step.
 	killAfter = 20
+	// killAfterLarge is that number for large transactions. It is lower, to keep their archive small.
+	killAfterLarge = 2
 	// maxKills limits the attempts to get both kinds of unfinished transactions.
 	maxKills = 50
+	// largeTransactionKeys is above the limit of release 0.6, which is 128.
+	largeTransactionKeys = 130
 )
 
 // keyPair is two keys to which each transaction appends stepText. A transaction holds the first key, and commits at the last one.
-type keyPair struct{ held, last released.GuardedKey }
+type keyPair struct {
+	held, last released.GuardedKey
+	between    []released.GuardedKey // further keys of the transaction, which only make it large
+}
 
 const stepText = "step,"
 
 // recordTransactions packs the data directory of a node that was killed during transactions across guarded keys. At least one
-// has committed and still holds a key, and one holds a key and has not committed.
-func recordTransactions(ctx context.Context, program, scratch, archive string) error {
+// has committed and still holds a key, and one holds a key and has not committed. Each transaction uses size keys.
+func recordTransactions(ctx context.Context, program, scratch, archive string, size int) error {
 	pairs := make([]keyPair, keyPairs)
 	for i := range pairs {
 		pairs[i].held = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/held")}
 		pairs[i].last = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/last")}
+		for j := range size - 2 {
+			pairs[i].between = append(pairs[i].between, released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/key", j)})
+		}
 	}
 	for attempt := range maxKills {
 		folder := filepath.Join(scratch, fmt.Sprint(attempt))
@@ -76,8 +86,13 @@ func killDuringTransactions(ctx context.Context, program, folder string, pairs [
 }
 
 func (p *keyPair) appendSteps(ctx context.Context, addr string) error {
-	for range killAfter {
-		if err := p.held.CommandForBoth(ctx, addr, &p.last, "APPEND", stepText); err != nil {
+	keys := append([]released.GuardedKey{p.held, p.last}, p.between...)
+	steps := killAfter
+	if len(p.between) > 0 {
+		steps = killAfterLarge
+	}
+	for range steps {
+		if err := released.CommandForAll(ctx, addr, keys, "APPEND", stepText); err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,9 @@ allowed-hosts:
   - db9.example
 console: false
 redis-listen: 127.0.0.1:6379
+redis-advertise-addr: db9.example:6379
 redis-conditions: local
+redis-unordered: 2-15
 transport: http
 join:
   - 127.0.0.1:7171
@@ -61,6 +63,7 @@ admission-min-slots: 2
 admission-max-slots: 9
 admission-window: 500
 admission-bytes-per-second: 16777216
+admission-time-share: 0.5
 room-enabled: false
 room-low-bytes: 10737418240
 room-low-share: 0.2

@@ -28,6 +28,9 @@ const FourthCommit = "0e6f738081ba10b15929c99792c8a155e8d130c3"
 // log in front of pebble.
 const FifthCommit = "46d10a727a065ab5808e58b8a2a0cfc224e1deca"
 
+// SixthCommit is the commit of the sixth release, which is the last one without lines of decisions and large transactions.
+const SixthCommit = "70480b45374e4ba87799fc424d0ca1e1ff6889b2"
+
 // HasLog reports whether a release, named by its short commit, has the log in front of pebble.
 func HasLog(release string) bool { return HidesLives(release) && release != Short(FifthCommit) }
 

@@ -54,7 +54,7 @@ func AwaitServing(ctx context.Context, n *procs.Node) error {
 
 // AwaitStable waits until the cluster is stable in the view of every node.
 func AwaitStable(ctx context.Context, c procs.Cluster) error {
-	return awaitStatus(ctx, c, "to see a stable cluster", func(s *nodestatus.Status) bool { return Stable(s, len(c)) })
+	return AwaitStatus(ctx, c, "to see a stable cluster", func(s *nodestatus.Status) bool { return Stable(s, len(c)) })
 }
 
 // Stable reports whether a node sees a settled cluster of that many members, and has no hints and no unowned keys. If
@@ -66,8 +66,8 @@ func Stable(s *nodestatus.Status, members int) bool {
 	return testclient.Unsettled(s, members) == nil && s.UnownedPartitions == 0 && len(s.Hints.Pending) == 0
 }
 
-// awaitStatus waits until the status of each of these nodes is as it should be.
-func awaitStatus(ctx context.Context, nodes procs.Cluster, what string, ok func(*nodestatus.Status) bool) error {
+// AwaitStatus waits until the status of each of these nodes is as it should be.
+func AwaitStatus(ctx context.Context, nodes procs.Cluster, what string, ok func(*nodestatus.Status) bool) error {
 	for _, n := range nodes {
 		if err := Await(ctx, n.ID+" "+what, func() error {
 			s, err := testclient.At(n.Addr).Status(ctx)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -131,10 +132,14 @@ func (k *GuardedKey) Command(ctx context.Context, addr, name string, args ...str
 	return err
 }
 
-// CommandForBoth executes a command of Redis for the key and for another one of its database, in one transaction.
-func (k *GuardedKey) CommandForBoth(ctx context.Context, addr string, other *GuardedKey, name string, args ...string) error {
+// CommandForAll executes a Redis command for several keys of one database, in one transaction.
+func CommandForAll(ctx context.Context, addr string, keys []GuardedKey, name string, args ...string) error {
 	const script = "for _, key in ipairs(KEYS) do redis.call(ARGV[1], key, unpack(ARGV, 2)) end"
-	_, err := inDatabase(ctx, addr, k.Database, append([]string{"EVAL", script, "2", string(k.Key), string(other.Key), name}, args...))
+	eval := []string{"EVAL", script, strconv.Itoa(len(keys))}
+	for i := range keys {
+		eval = append(eval, string(keys[i].Key))
+	}
+	_, err := inDatabase(ctx, addr, keys[0].Database, slices.Concat(eval, []string{name}, args))
 	return err
 }
 

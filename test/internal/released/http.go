@@ -48,7 +48,7 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 		{"n1 is alone", 1, 1, func(s *nodestatus.Status) bool { return alive(s) == 1 }},
 	} {
 		c[state.running:].Close()
-		if err := awaitStatus(ctx, c[:state.awaited], "to see that "+state.name, state.reached); err != nil {
+		if err := AwaitStatus(ctx, c[:state.awaited], "to see that "+state.name, state.reached); err != nil {
 			return nil, err
 		}
 		for _, n := range c[:min(state.running, 2)] {

@@ -40,8 +40,12 @@ func Stores() []Store {
 	}
 }
 
-// TransactionsArchive is the name of the archive of one node that was killed during transactions across guarded keys.
-const TransactionsArchive = "transactions"
+// The archives that have the data directory of a single node with guarded keys.
+const (
+	TransactionsArchive      = "transactions"       // the node was killed during transactions across two keys
+	LargeTransactionsArchive = "large-transactions" // the same with more than 128 keys per transaction
+	ForcedDecisionArchive    = "forced-decision"    // an operator has accepted the loss of all voters
+)
 
 // The files of an archive besides the data directories.
 const (
