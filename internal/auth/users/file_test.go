@@ -20,6 +20,29 @@ func hashOf(t testing.TB, given string) string {
 	return "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$" + base64.RawStdEncoding.EncodeToString(s.hash(given))
 }
 
+// has reports whether a right covers some keys in any database.
+func (r *Rights) has(right core.Right, keys string) bool { return r.databasesOf(right, keys) != 0 }
+
+func TestRightsForDatabases(t *testing.T) {
+	for _, test := range []struct{ given, written, ofCart string }{
+		{"read@2", "read@2", "2"},
+		{"read@3,0,2,15=cart/,a@b", "read@0,2-3,15=a@b,cart/", "0,2-3,15"},
+		{"read=user/ read@2 read@1=cart/ write@3", "read@1=cart/ read@2 read=user/ write@3", "1-2"},
+		{"read@0-15", "read", "0-15"},
+		{"read=cart/@2", "read=cart/@2", ""},
+	} {
+		rights, err := ParseRights(strings.Fields(test.given))
+		if got := rights.databasesOf(core.RightRead, "cart/1"); err != nil || rights.String() != test.written || got.String() != test.ofCart {
+			t.Errorf("%+v: got %q, which covers the databases %q: %v", test, rights.String(), got, err)
+		}
+	}
+	for _, given := range []string{"read@", "read@16", "read@2,", "read@3-2", "read@=cart/", "read@2@3", "read@2=", "@2"} {
+		if _, err := ParseRights([]string{given}); err == nil {
+			t.Errorf("%s was accepted", given)
+		}
+	}
+}
+
 func TestRights(t *testing.T) {
 	for _, test := range []struct{ given, want, allows, refuses string }{
 		{"read", "read", "x", ""},
@@ -112,9 +135,9 @@ func TestEdit(t *testing.T) {
 	}
 	err := Edit(link, func(f *File) error {
 		u := *f.Find("ann")
-		u.Rights = Rights{core.RightWrite: {"a b"}}
+		u.Rights = Rights{core.RightWrite: {{core.AllDatabases, "a b"}}}
 		f.Set(&u)
-		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {""}}})
+		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {{core.AllDatabases, ""}}}})
 		if !f.Remove("bob") || f.Remove("nobody") {
 			t.Error("the wrong user was removed")
 		}

@@ -12,6 +12,15 @@ type Need struct {
 	open   bool         // clients need not say who they are
 	rights []core.Right // none: any user may do it
 	all    bool         // the rights must be for all keys, and not only for those of the request
+	// databases are those in which the client needs the rights. The zero value stands for all, so a server that does not call In
+	// cannot grant too much.
+	databases core.Databases
+}
+
+// In returns the need for a request that uses only one database, which is 0 for ordinary keys and rows.
+func (n Need) In(database uint8) Need {
+	n.databases = core.OnlyDatabase(database)
+	return n
 }
 
 // NeedOfOp returns what an operation needs, in any API.
@@ -77,7 +86,7 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Increments/AddGuarded": {Op: core.OpGuardedAdd, rights: readWrite},
 		"/dynamo.v1.Increments/Hit":        of(core.OpHit),
 
-		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
+		// A guarded key needs the same rights as an ordinary key, in its own database.
 		"GET /v1/guarded/":          of(core.OpGuardedGet),
 		"PUT /v1/guarded/":          of(core.OpGuardedWrite),
 		"DELETE /v1/guarded/":       of(core.OpGuardedDelete),

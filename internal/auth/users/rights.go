@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -12,38 +13,71 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// Rights has the prefixes of the keys that each right is for. The empty prefix stands for all keys.
-type Rights [core.Rights][]string
+// Rights has the grants of each right, sorted by their databases.
+type Rights [core.Rights][]grant
 
-// has reports whether a right covers a key, or all keys that begin with a prefix.
-func (r *Rights) has(right core.Right, keys string) bool {
-	return slices.ContainsFunc(r[right], func(prefix string) bool { return strings.HasPrefix(keys, prefix) })
+// grant covers the keys with a prefix in some databases. The empty prefix stands for all keys.
+type grant struct {
+	databases core.Databases
+	prefix    string
 }
 
-// ParseRights returns the rights in texts such as "admin" and "read=cart/,user/".
+// databasesOf returns the databases in which a right covers a key, or all keys that begin with a prefix.
+func (r *Rights) databasesOf(right core.Right, keys string) (covered core.Databases) {
+	for _, g := range r[right] {
+		if strings.HasPrefix(keys, g.prefix) {
+			covered |= g.databases
+		}
+	}
+	return covered
+}
+
+// ParseRights returns the rights in texts such as "admin", "read=cart/,user/" and "write@2-4=page:".
 func ParseRights(texts []string) (rights Rights, err error) {
 	for _, text := range texts {
-		name, list, limited := strings.Cut(text, "=")
-		right := core.RightRead
-		for right < core.Rights && right.String() != strings.ToLower(name) {
-			right++
+		if err := rights.add(text); err != nil {
+			return rights, err
 		}
-		if right == core.Rights {
-			return rights, fmt.Errorf("%s is not a right; write read, write or admin for all keys, or add prefixes of keys, as in read=cart/,user/", shorten(escape(text)))
-		}
-		prefixes := []string{""}
-		if limited {
-			if prefixes, err = parsePrefixes(list); err != nil {
-				return rights, fmt.Errorf("%s: %w", shorten(escape(text)), err)
-			}
-		}
-		rights[right] = append(rights[right], prefixes...)
 	}
 	for right := range rights {
-		slices.Sort(rights[right])
+		slices.SortFunc(rights[right], func(a, b grant) int {
+			return cmp.Or(cmp.Compare(a.databases, b.databases), cmp.Compare(a.prefix, b.prefix))
+		})
 		rights[right] = slices.Compact(rights[right])
 	}
 	return rights, nil
+}
+
+// add parses one right, and adds it.
+func (r *Rights) add(text string) (err error) {
+	shown := shorten(escape(text))
+	head, prefixList, hasPrefixes := strings.Cut(text, "=")
+	// The databases come before the "=", so releases up to 0.7 see an unknown right and refuse the file.
+	name, databaseList, hasDatabases := strings.Cut(head, "@")
+	right := core.RightRead
+	for right < core.Rights && right.String() != strings.ToLower(name) {
+		right++
+	}
+	if right == core.Rights {
+		return fmt.Errorf("%s is not a right; write read, write or admin for all keys, or add prefixes or databases, as in read=cart/,user/ or write@2", shown)
+	}
+	databases := core.AllDatabases
+	if hasDatabases {
+		var ok bool
+		if databases, ok = core.ParseDatabases(databaseList); !ok {
+			return fmt.Errorf("%s: the databases must be numbers or ranges between 0 and %d, as in write@2 or read@0,4-6", shown, core.MaxDatabase)
+		}
+	}
+	prefixes := []string{""}
+	if hasPrefixes {
+		if prefixes, err = parsePrefixes(prefixList); err != nil {
+			return fmt.Errorf("%s: %w", shown, err)
+		}
+	}
+	for _, prefix := range prefixes {
+		r[right] = append(r[right], grant{databases, prefix})
+	}
+	return nil
 }
 
 func parsePrefixes(list string) (prefixes []string, err error) {
@@ -65,23 +99,32 @@ func parsePrefixes(list string) (prefixes []string, err error) {
 // String returns the rights as ParseRights reads them, with spaces between them.
 func (r *Rights) String() string {
 	var texts []string
-	for right, prefixes := range r {
-		if len(prefixes) > 0 {
-			texts = append(texts, format(core.Right(right), prefixes))
+	for right, grants := range r {
+		var prefixes []string
+		for i, g := range grants {
+			prefixes = append(prefixes, g.prefix)
+			if i+1 == len(grants) || grants[i+1].databases != g.databases {
+				texts = append(texts, format(core.Right(right), g.databases, prefixes))
+				prefixes = nil
+			}
 		}
 	}
 	return strings.Join(texts, " ")
 }
 
-func format(right core.Right, prefixes []string) string {
+func format(right core.Right, databases core.Databases, prefixes []string) string {
+	head := right.String()
+	if databases != core.AllDatabases {
+		head += "@" + databases.String()
+	}
 	if slices.Contains(prefixes, "") {
-		return right.String()
+		return head
 	}
 	escaped := make([]string, len(prefixes))
 	for i, prefix := range prefixes {
 		escaped[i] = escape(prefix)
 	}
-	return right.String() + "=" + strings.Join(escaped, ",")
+	return head + "=" + strings.Join(escaped, ",")
 }
 
 // escape percent-encodes what cannot be seen, and what has a meaning in the file.

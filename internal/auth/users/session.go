@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -114,12 +115,14 @@ func (s *Session) Check(ctx context.Context, n Need, keys string) error {
 	if s.err != nil {
 		return s.err
 	}
+	needed := cmp.Or(n.databases, core.AllDatabases)
 	if n.all {
 		keys = ""
+		needed = core.AllDatabases
 	}
 	for _, right := range n.rights {
-		if !s.user.Rights.has(right, keys) {
-			return s.user.lacks(right, keys)
+		if s.user.Rights.databasesOf(right, keys)&needed != needed {
+			return s.user.lacks(right, needed, keys)
 		}
 	}
 	return nil
@@ -172,10 +175,17 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 }
 
 // lacks returns the error of a request that needs another right.
-func (u *User) lacks(right core.Right, keys string) error {
+func (u *User) lacks(right core.Right, needed core.Databases, keys string) error {
 	what, has := "for all keys", u.Rights.String()
 	if keys != "" {
 		what = "for " + shorten(escape(keys))
+	}
+	switch {
+	case u.Rights.databasesOf(right, keys) == 0: // the database is not the reason
+	case needed == core.AllDatabases:
+		what += " in all databases"
+	default:
+		what += " in database " + needed.String()
 	}
 	if has == "" {
 		has = "no rights"

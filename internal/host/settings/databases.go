@@ -2,9 +2,6 @@ package settings
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -26,25 +23,14 @@ func ParseDatabases(text string) (databases []uint8, ok bool) {
 	if text == "" {
 		return nil, true
 	}
-	for part := range strings.SplitSeq(text, ",") {
-		from, to, isRange := strings.Cut(part, "-")
-		if !isRange {
-			to = from
-		}
-		first, firstOK := parseDatabase(from)
-		last, lastOK := parseDatabase(to)
-		if !firstOK || !lastOK || first > last {
-			return nil, false
-		}
-		for database := first; database <= last; database++ {
+	set, ok := core.ParseDatabases(text)
+	if !ok || set.Has(0) {
+		return nil, false
+	}
+	for database := range uint8(core.MaxDatabase + 1) {
+		if set.Has(database) {
 			databases = append(databases, database)
 		}
 	}
-	slices.Sort(databases)
-	return slices.Compact(databases), true
-}
-
-func parseDatabase(text string) (database uint8, ok bool) {
-	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 8)
-	return uint8(n), err == nil && n >= 1 && n <= core.MaxDatabase
+	return databases, true
 }

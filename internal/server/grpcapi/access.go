@@ -62,7 +62,7 @@ func (s *Service) admit(ctx context.Context, path string, message any) error {
 	if s.Users == nil {
 		return nil
 	}
-	err := checkCall(ctx, s.sessionOf(ctx), path, keysIn(message))
+	err := checkCall(ctx, s.sessionOf(ctx), path, usedKeys{databaseIn(message), keysIn(message)})
 	if err == nil {
 		return nil
 	}
@@ -77,27 +77,34 @@ func (s *Service) turnAway(ctx context.Context, op core.Op, f *failure) error {
 	return s.fail(ctx, &o, &core.Request{Op: op}, f)
 }
 
+// usedKeys names the keys for which a request needs rights.
+type usedKeys struct {
+	database uint8  // 0 for ordinary keys and rows
+	name     string // a key, a collection or a prefix
+}
+
+func keysOf(q *core.Request) usedKeys { return usedKeys{q.Database(), string(q.Key.Name())} }
+
 // checkCall returns a *rules.Refused if a client may not make a call with this path.
-func checkCall(ctx context.Context, of *users.Session, path, keys string) error {
+func checkCall(ctx context.Context, of *users.Session, path string, keys usedKeys) error {
 	need, ok := users.NeedOf(path)
 	if !ok {
 		return &rules.Refused{Code: core.CodeForbidden, Message: "nobody may call " + path}
 	}
-	return rules.CheckAccess(ctx, of, need, keys)
+	return rules.CheckAccess(ctx, of, need.In(keys.database), keys.name)
 }
 
 // check returns a *rules.Refused if a client lacks the right for an operation.
-func check(ctx context.Context, of *users.Session, op core.Op, keys string) error {
-	return rules.CheckAccess(ctx, of, users.NeedOfOp(op), keys)
+func check(ctx context.Context, of *users.Session, op core.Op, keys usedKeys) error {
+	return rules.CheckAccess(ctx, of, users.NeedOfOp(op).In(keys.database), keys.name)
 }
 
 // checkRequest is check for a request of a stream.
 func checkRequest(ctx context.Context, of *users.Session, q *core.Request) error {
-	name := string(q.Key.Name())
 	if q.Increment != nil && q.Op.IsGuarded() { // it needs more rights than its base operation
-		return checkCall(ctx, of, dynamov1.Increments_AddGuarded_FullMethodName, name)
+		return checkCall(ctx, of, dynamov1.Increments_AddGuarded_FullMethodName, keysOf(q))
 	}
-	return check(ctx, of, q.Op, name)
+	return check(ctx, of, q.Op, keysOf(q))
 }
 
 // sessionOf returns a session for the client of a call.
@@ -131,6 +138,19 @@ func keysIn(message any) string {
 		return string(m.GetPrefix())
 	}
 	return ""
+}
+
+// databaseIn returns the database of a request. The result for an invalid number does not matter, because the method refuses it.
+func databaseIn(message any) (database uint8) {
+	switch m := message.(type) {
+	case *dynamov1.GetExpiryRequest:
+		database, _ = parseAnyDatabase(m.Database)
+	case *dynamov1.SetExpiryRequest:
+		database, _ = parseAnyDatabase(m.Database)
+	case interface{ GetDatabase() uint32 }:
+		database, _ = parseDatabase(m.GetDatabase())
+	}
+	return database
 }
 
 // opOf returns the operation of a call, for its failure. The message need not be decoded.

@@ -104,15 +104,15 @@ func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQu
 	database, err := parseDatabase(m.Database)
 	return rules.KeysQuery{
 		Database: cmp.Or(database, core.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
-		Private: s.Users != nil && len(m.Prefix) > 0,
+		Private: s.Users != nil, // see KeysQuery.PassesOtherKeys
 	}, err
 }
 
 // returnsPresent reports whether the failure of a write may have the value of its key: the client has asked for it, and
 // may read it.
-func (t *session) returnsPresent(ctx context.Context, r *dynamov1.Request, key core.Key) bool {
+func (t *session) returnsPresent(ctx context.Context, r *dynamov1.Request, q *core.Request) bool {
 	c := cmp.Or(r.GetGuardedPut().GetCondition(), r.GetGuardedDelete().GetCondition())
-	return c.GetReturnPresent() && check(ctx, t.access, core.OpGuardedGet, key.String()) == nil
+	return c.GetReturnPresent() && check(ctx, t.access, core.OpGuardedGet, keysOf(q)) == nil
 }
 
 // addPresent adds what a guarded key has to the failure of a write that has lost, if it can be sent.

@@ -99,7 +99,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.K
 		q.Timeout, err = t.service.timeoutOf(&c.request, r.Timeout)
 	}
 	if err == nil {
-		err = check(ctx, t.access, q.Op(), string(q.Prefix))
+		err = check(ctx, t.access, q.Op(), usedKeys{q.Database, string(q.Prefix)})
 	}
 	switch {
 	case err != nil:

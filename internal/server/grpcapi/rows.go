@@ -25,7 +25,7 @@ func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.
 	s, c, r := v.service, new(call), new(dynamov1.Request)
 	err := s.parseRow(&c.request, m, r)
 	if err == nil && s.Users != nil {
-		err = check(ctx, s.sessionOf(ctx), c.request.Op, string(m.Collection))
+		err = check(ctx, s.sessionOf(ctx), c.request.Op, usedKeys{name: string(m.Collection)})
 	}
 	c.names, c.wait = r.GetFields().GetNames(), waitOf(r)
 	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *core.Request, result core.Result) *dynamov1.Reply {
@@ -146,9 +146,9 @@ func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreaming
 	q, err := watchQueryOf(m)
 	q.Wait = false
 	var waiter *rules.Waiter
-	err = cmp.Or(check(ctx, s.sessionOf(ctx), core.OpWatch, q.Collection), err)
+	err = cmp.Or(check(ctx, s.sessionOf(ctx), core.OpWatch, usedKeys{name: q.Collection}), err)
 	if err == nil {
-		waiter, err = s.admitCall(ctx, core.OpWatch, q.Collection)
+		waiter, err = s.admitCall(ctx, core.OpWatch, usedKeys{name: q.Collection})
 	}
 	var sent error
 	var f *failure
@@ -176,7 +176,7 @@ func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreaming
 func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.Op, collection []byte) {
 	s, c := t.service, &call{session: t, id: r.Id, request: core.Request{Op: op.Base()}, requestInfo: infoOf(r.RequestId)}
 	timeout, err := s.timeoutOf(&c.request, r.Timeout)
-	switch err = cmp.Or(err, check(ctx, t.access, op, string(collection))); {
+	switch err = cmp.Or(err, check(ctx, t.access, op, usedKeys{name: string(collection)})); {
 	case err != nil:
 		c.refuse(refusal(op, err))
 	case s.isStopping():

@@ -307,7 +307,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 		c.refuse(failed(q.Op, overloaded()))
 	default:
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
-		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
+		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, &q)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		switch {
 		case c.wait != nil:

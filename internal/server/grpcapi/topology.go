@@ -34,7 +34,7 @@ func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 	var sentStatus core.ClusterStatus // the status that sent was made from
 	access := s.sessionOf(stream.Context())
 	for {
-		if err := checkCall(stream.Context(), access, dynamov1.KV_Watch_FullMethodName, ""); err != nil {
+		if err := checkCall(stream.Context(), access, dynamov1.KV_Watch_FullMethodName, usedKeys{}); err != nil {
 			return refusal(core.OpGet, err).status()
 		}
 		changed := s.Backend.Changed()

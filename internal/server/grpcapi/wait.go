@@ -58,17 +58,17 @@ func (s *Service) await(
 	})
 }
 
-// waitingClient describes the client of a watch or of a get that waits. name is its key or collection.
-func (s *Service) waitingClient(conn any, access *users.Session, op core.Op, name string) rules.WaitingClient {
+// waitingClient describes the client of a watch or of a get that waits.
+func (s *Service) waitingClient(conn any, access *users.Session, op core.Op, keys usedKeys) rules.WaitingClient {
 	return rules.WaitingClient{
 		Watches: op == core.OpWatch, Conn: conn, Encoding: protoRows{},
-		Check: func(ctx context.Context) error { return check(ctx, access, op, name) },
+		Check: func(ctx context.Context) error { return check(ctx, access, op, keys) },
 	}
 }
 
 // admitCall gives a slot to a gRPC call that watches or waits, or returns a *rules.Refused.
-func (s *Service) admitCall(ctx context.Context, op core.Op, name string) (*rules.Waiter, error) {
-	c := s.waitingClient(ctx, s.sessionOf(ctx), op, name) // the call stands for its connection if that is not known
+func (s *Service) admitCall(ctx context.Context, op core.Op, keys usedKeys) (*rules.Waiter, error) {
+	c := s.waitingClient(ctx, s.sessionOf(ctx), op, keys) // the call stands for its connection if that is not known
 	if conn := connOf(ctx); conn != nil {
 		c.Conn, c.MostOnConn = conn, maxWaitingCalls
 	}
@@ -85,7 +85,7 @@ func (s *Service) execute(ctx context.Context, q *core.Request, w *dynamov1.Wait
 		defer s.memory.Release(need)
 		return s.Backend.Do(ctx, q, s.callTimeout(ctx, q)), nil
 	}
-	waiter, err := s.admitCall(ctx, q.Op, string(q.Key.Name()))
+	waiter, err := s.admitCall(ctx, q.Op, keysOf(q))
 	if err != nil {
 		return core.Result{}, err
 	}
@@ -119,7 +119,7 @@ func (c *call) refuseTraced(err error) core.Flusher {
 // ends when the client cancels the call. name is the key or the collection.
 func (t *session) runWaiting(ctx context.Context, c *call, name string, run func(context.Context) core.Flusher) {
 	var err error
-	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(t, t.access.Clone(), c.request.Op, name))
+	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(t, t.access.Clone(), c.request.Op, usedKeys{c.request.Database(), name}))
 	if err != nil {
 		c.refuseTraced(err)
 		return

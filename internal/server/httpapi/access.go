@@ -49,7 +49,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 	}
 	keys, err := keysIn(r, pattern)
 	if err == nil {
-		err = rules.CheckAccess(r.Context(), s.sessionOf(r), need, keys)
+		err = rules.CheckAccess(r.Context(), s.sessionOf(r), inDatabaseOf(r, pattern, need), keys)
 	}
 	if err != nil {
 		s.fail(w, r, refusal(opOf(r), err))
@@ -59,9 +59,32 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 
 // accessTo returns a function that repeats the check of admit, for an answer that is delayed. keys is as from keysIn.
 func (s *Server) accessTo(r *http.Request, keys string) func(context.Context) error {
-	need, _, _ := users.NeedOfHTTP(r.Method, patternOf(r.URL.EscapedPath()))
+	pattern := patternOf(r.URL.EscapedPath())
+	need, _, _ := users.NeedOfHTTP(r.Method, pattern)
+	need = inDatabaseOf(r, pattern, need)
 	session := s.sessionOf(r)
 	return func(ctx context.Context) error { return rules.CheckAccess(ctx, session, need, keys) }
+}
+
+// inDatabaseOf limits a need to the database of a request. Requests such as backups keep their need for all databases.
+func inDatabaseOf(r *http.Request, pattern string, need users.Need) users.Need {
+	var database uint8
+	switch pattern {
+	case keyPrefix, keysPath, countersPrefix, setsPrefix, mapsPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, collectionsPath:
+		return need.In(0)
+	case guardedPrefix, guardedPath:
+		database = core.DefaultDatabase
+	case ttlPrefix, explainPrefix:
+	default:
+		return need
+	}
+	if query := r.URL.Query(); query.Has("db") { // the handlers refuse a repeated parameter
+		var err error
+		if database, err = parseDatabase("db", query.Get("db")); err != nil {
+			return need
+		}
+	}
+	return need.In(database)
 }
 
 // sessionOf returns the session of the client that has sent a request.

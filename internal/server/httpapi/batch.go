@@ -106,7 +106,7 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 	for i := range all {
 		c, err := all[i].parse(p, b.keyOf)
 		if err == nil && session != nil {
-			err = rules.CheckAccess(ctx, session, users.NeedOfOp(c.Op), string(c.Key.Name()))
+			err = rules.CheckAccess(ctx, session, users.NeedOfOp(c.Op).In(c.Database()), string(c.Key.Name()))
 		}
 		if err = cmp.Or(err, b.Limits.Check(&c.Request)); err != nil {
 			b.setError(i, refusal(c.Op, err))

@@ -47,7 +47,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 		s.fail(w, r, refusal(q.Op(), refused))
 		return
 	}
-	q.Private = s.Users != nil && len(q.Prefix) > 0
+	q.Private = s.Users != nil && q.PassesOtherKeys()
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
 		s.fail(w, r, failed(q.Op(), core.Result{Code: core.CodeOverloaded}))

@@ -44,7 +44,9 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	s.overviews.Release(1) // before the answer, which a client may read slowly
 	ctx := r.Context()
 	session := s.sessionOf(r)
-	report.Hide(func(name string) bool { return session.Check(ctx, users.NeedOfOp(core.OpGet), name) == nil })
+	report.Hide(func(database uint8, name string) bool {
+		return session.Check(ctx, users.NeedOfOp(core.OpGet).In(database), name) == nil
+	})
 	if session.Check(ctx, users.NeedOfAdmin(), "") != nil {
 		report.HideOtherUsers(session.ClaimedName())
 	}

@@ -84,7 +84,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		if err != nil { // Redis takes empty and long keys
 			c.countRefusal(cmd.name, refusal.Limit)
 		} else if t.access != nil {
-			err = t.mayUse(cmd, key)
+			err = t.mayUse(cmd, c.database, key)
 		}
 		if err != nil {
 			return refusalOf(err)
@@ -164,14 +164,14 @@ func (c *call) allows(need users.Need, keys string) bool {
 }
 
 // mayUse returns a *rules.Refused if the client may not use a command with a key.
-func (t *session) mayUse(cmd *command, key core.Key) error {
+func (t *session) mayUse(cmd *command, database uint8, key core.Key) error {
 	if cmd.flags&reads != 0 {
-		if err := t.allows(t.server.needs.read, key.String()); err != nil {
+		if err := t.allows(t.server.needs.read.In(database), key.String()); err != nil {
 			return err
 		}
 	}
 	if cmd.flags&writes != 0 {
-		return t.allows(t.server.needs.write, key.String())
+		return t.allows(t.server.needs.write.In(database), key.String())
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func flushDB(c *call, args [][]byte) {
 		c.unsupported(refusal.Flush, refusalFor("flushdb", "database 1 has the locks of all interfaces; "+useFlushable))
 	case len(args) > 2, len(args) == 2 && !syntax.Is(args[1], "sync") && !syntax.Is(args[1], "async"):
 		c.fail(syntax.ErrSyntax)
-	case c.allows(c.session.server.needs.write, ""):
+	case c.allows(c.session.server.needs.write.In(c.database), ""):
 		c.inBackground(c.awaitFlush)
 	}
 }

@@ -88,7 +88,7 @@ func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
 		switch {
 		case line != "":
 			c.refuse(line)
-		case spec.Name == "set" && showsPrevious(args) && !c.allows(c.session.server.needs.read, c.key.String()):
+		case spec.Name == "set" && showsPrevious(args) && !c.allows(c.session.server.needs.read.In(c.database), c.key.String()):
 			c.session.transaction.abort()
 		default:
 			c.submit(cmd, sizeOf(args))

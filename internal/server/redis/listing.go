@@ -49,7 +49,7 @@ type listing struct {
 func (c *call) list(pattern []byte, read func(*listing)) {
 	l := &listing{call: c, pattern: bytes.Clone(pattern)}
 	l.prefix = syntax.LiteralPrefix(l.pattern)
-	if c.allows(c.session.server.needs.list, string(l.prefix)) {
+	if c.allows(c.session.server.needs.list.In(c.database), string(l.prefix)) {
 		c.inBackground(func() { read(l) })
 	}
 }
@@ -75,7 +75,7 @@ func (c *call) inBackground(work func()) {
 func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	t := l.call.session
 	q.Database, q.Prefix, q.Timeout = l.call.database, l.prefix, rules.KeysTimeout
-	q.Private = t.access != nil && len(l.prefix) > 0
+	q.Private = t.access != nil && q.PassesOtherKeys()
 	page, result, err := rules.ListKeys(t.ctx, t.server.Backend, q)
 	switch {
 	case err != nil:

@@ -56,7 +56,7 @@ func (c *call) slowEntries(args [][]byte) {
 	isAdmin := t.allows(t.server.needs.admin, "") == nil
 	size := 0
 	for i := range entries {
-		entries[i].Hide(func(name string) bool { return t.allows(t.server.needs.read, name) == nil })
+		entries[i].Hide(func(database uint8, name string) bool { return t.allows(t.server.needs.read.In(database), name) == nil })
 		if !isAdmin {
 			entries[i].Client.HideFrom(t.access.ClaimedName())
 		}

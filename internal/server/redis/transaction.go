@@ -73,7 +73,7 @@ func (t *session) checkInTransaction(c *call) string {
 	case name == "exec" && len(t.transaction.keys) > 0:
 		c.keys, c.key, c.database = len(t.transaction.keys), core.NewKey(t.transaction.keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
-			if err := t.mayUse(u.command, core.NewKey(u.key)); err != nil {
+			if err := t.mayUse(u.command, c.database, core.NewKey(u.key)); err != nil {
 				return refusalOf(err)
 			}
 		}

@@ -31,7 +31,7 @@ func (c *call) startWrite(w syntax.Write, args [][]byte) {
 	}
 	switch w.Kind {
 	case syntax.Store:
-		if !w.Get || c.allows(c.session.server.needs.read, c.key.String()) {
+		if !w.Get || c.allows(c.session.server.needs.read.In(c.database), c.key.String()) {
 			c.store(w.Value(), w.SetOptions, e)
 		}
 	case syntax.StoreEach:

@@ -50,7 +50,7 @@ type KeysQuery struct {
 	Partition ring.Partition
 	Options   core.Options
 	Timeout   time.Duration
-	// Private keeps keys without the prefix out of the cursor, because the client may not see them. Then a page can
+	// Private keeps unlisted keys out of the cursor, because the client may not see them. Then a page can
 	// take up to its timeout.
 	Private bool
 }
@@ -62,6 +62,10 @@ func (q *KeysQuery) Op() core.Op {
 	}
 	return core.OpList
 }
+
+// PassesOtherKeys reports whether the list reads keys that the client has not asked for: those without the prefix, or those of
+// other databases, which are stored together. With users, such a list must be Private.
+func (q *KeysQuery) PassesOtherKeys() bool { return len(q.Prefix) > 0 || q.Database != 0 }
 
 // KeysPage is a page of keys, in no order. It may be empty although there are more.
 type KeysPage struct {

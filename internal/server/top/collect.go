@@ -121,7 +121,7 @@ func (r *Report) setTables(keys, clients loads, limit int) {
 }
 
 // Hide removes the names of all keys that mayRead does not allow. Their rows stay, so that the user sees that one key is busy.
-func (r *Report) Hide(mayRead func(name string) bool) {
+func (r *Report) Hide(mayRead func(database uint8, name string) bool) {
 	for i := range r.KeysByRequests {
 		r.KeysByRequests[i].Hide(mayRead)
 	}

@@ -54,8 +54,8 @@ const (
 func (k *Key) Name() string { return k.Text + string(k.Base64) }
 
 // Hide removes the name of the key, unless mayRead allows it.
-func (k *Key) Hide(mayRead func(name string) bool) {
-	if k.Kind != "" && !mayRead(k.Name()) {
+func (k *Key) Hide(mayRead func(database uint8, name string) bool) {
+	if k.Kind != "" && !mayRead(k.Database, k.Name()) {
 		*k = Key{Kind: k.Kind, Database: k.Database, Hidden: true}
 	}
 }

@@ -31,8 +31,10 @@ Each line has a name, the hash of the secret and the rights:
   admin   explain keys; changing the cluster needs admin for all keys
 
 A right is for all keys, or for those with prefixes, as in read=cart/,user/.
-Write spaces, commas and % in a prefix as %20, %2C and %25. Every user may see
-the status, the metrics and the addresses of the nodes.`,
+Write spaces, commas and % in a prefix as %20, %2C and %25. To limit a right to
+databases, list them after @, as in write@2 or read@0,4-6=cart/. Database 0 has
+the ordinary keys and the rows. Every user may see the status, the metrics and
+the addresses of the nodes.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
   dynamo get cart/17 --credentials-file ann.secret`,
 	}
@@ -69,6 +71,7 @@ To use a secret of your own, put it into a file, and name that with
 --secret-file. A user without a secret needs a client certificate with the name
 of the user.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
+  dynamo user add cache read@2 write@2 --users users.txt
   dynamo user add ops read write admin --users users.txt
   dynamo user add ann read --replace --users users.txt`,
 		Args: cli.Arguments(1, 1+maxRights),

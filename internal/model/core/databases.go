@@ -1,0 +1,70 @@
+package core
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Databases is a set of databases. Database 0 stands for ordinary keys and rows.
+type Databases uint16
+
+// AllDatabases has the databases 0 to MaxDatabase.
+const AllDatabases Databases = 1<<(MaxDatabase+1) - 1
+
+// OnlyDatabase returns the set with one database, which must not exceed MaxDatabase.
+func OnlyDatabase(database uint8) Databases { return 1 << database }
+
+// Has reports whether the set contains a database.
+func (d Databases) Has(database uint8) bool { return d&OnlyDatabase(database) != 0 }
+
+// ParseDatabases parses a list of numbers and ranges, such as "1,4-6". The list must not be empty.
+func ParseDatabases(text string) (set Databases, ok bool) {
+	for part := range strings.SplitSeq(text, ",") {
+		from, to, isRange := strings.Cut(part, "-")
+		if !isRange {
+			to = from
+		}
+		first, firstOK := parseDatabase(from)
+		last, lastOK := parseDatabase(to)
+		if !firstOK || !lastOK || first > last {
+			return 0, false
+		}
+		for database := first; database <= last; database++ {
+			set |= OnlyDatabase(database)
+		}
+	}
+	return set, true
+}
+
+func parseDatabase(text string) (database uint8, ok bool) {
+	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 8)
+	return uint8(n), err == nil && n <= MaxDatabase
+}
+
+// String returns the set as ParseDatabases reads it.
+func (d Databases) String() string {
+	var parts []string
+	for database := uint8(0); database <= MaxDatabase; database++ {
+		if !d.Has(database) {
+			continue
+		}
+		first := database
+		for database < MaxDatabase && d.Has(database+1) {
+			database++
+		}
+		part := strconv.Itoa(int(first))
+		if database > first {
+			part += "-" + strconv.Itoa(int(database))
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ",")
+}
+
+// Database returns the database of the request's key, which is 0 unless the key is guarded.
+func (q *Request) Database() uint8 {
+	if q.Guarded == nil {
+		return 0
+	}
+	return q.Guarded.Database
+}
