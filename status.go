@@ -246,6 +246,8 @@ type Member struct {
 	NeedsSalvage bool
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool
+	// DiskFull means that the member has last reported that it refuses new data.
+	DiskFull bool
 }
 
 // Layout is the newest assignment of partitions to nodes.
@@ -315,6 +317,7 @@ func statusOf(st core.ClusterStatus) Status {
 		out.Members[i] = Member{
 			ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
 			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs, KeepsTables: m.KeepsTables, NeedsSalvage: m.NeedsSalvage,
+			DiskFull: m.DiskFull,
 		}
 	}
 	for _, p := range s.Hints.Pending {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -152,4 +153,29 @@ func TestVirtualSpaceLimits(t *testing.T) {
 			})
 		})
 	}
+}
+
+// When all disks are full, the status says that writes fail. Load balancers must still send reads and deletes.
+func TestVirtualFullCluster(t *testing.T) {
+	inLab(t, 3, 1, nil, func(_ *testing.T, l *lab) {
+		setFree := func(mebibytes int64) {
+			for _, h := range l.hosts {
+				h.left.Store(mebibytes)
+			}
+		}
+		setFree(900)
+		for i := range l.hosts {
+			l.restart(i) // so that it measures its disk
+		}
+		availability := func() dynamo.Availability { return l.hosts[0].node.Status().Availability }
+		setFree(10)
+		l.await("the status to show all full disks", func() bool {
+			a := availability()
+			return !a.Available && a.Summary == "clients can read, but writes fail in all partitions; no disk space on 3 nodes"
+		})
+		l.wantAnswer(0, http.MethodGet, "/v1/overview", http.StatusOK, "n2 is full")
+		l.wantAnswer(0, http.MethodGet, "/health?available=all", http.StatusOK, `"room":"full"`)
+		setFree(900)
+		l.await("the status to show that writes work", func() bool { return availability().Available })
+	})
 }

@@ -6771,7 +6771,9 @@ type Member struct {
 	// 3 only as a last choice, 4 yes.
 	RedisReadiness uint32 `protobuf:"varint,28,opt,name=redis_readiness,json=redisReadiness,proto3" json:"redis_readiness,omitempty"`
 	// Sentinel_used says that the member knows of a client of Sentinel in the cluster.
-	SentinelUsed  bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
+	SentinelUsed bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
+	// Disk_full says that the member refuses new data. Older releases ignore it.
+	DiskFull      bool `protobuf:"varint,36,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7005,6 +7007,13 @@ func (x *Member) GetRedisReadiness() uint32 {
 func (x *Member) GetSentinelUsed() bool {
 	if x != nil {
 		return x.SentinelUsed
+	}
+	return false
+}
+
+func (x *Member) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
 	}
 	return false
 }
@@ -7815,7 +7824,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xe7\x06\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\x84\a\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7850,7 +7859,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"redis_addr\x18\x1b \x01(\tR\tredisAddr\x12'\n" +
 	"\x0fredis_readiness\x18\x1c \x01(\rR\x0eredisReadiness\x12#\n" +
-	"\rsentinel_used\x18\x1d \x01(\bR\fsentinelUsed\"\xd4\x01\n" +
+	"\rsentinel_used\x18\x1d \x01(\bR\fsentinelUsed\x12\x1b\n" +
+	"\tdisk_full\x18$ \x01(\bR\bdiskFull\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

@@ -263,6 +263,18 @@ func (m *Machine) AnnounceDisk(now core.Now, hangs bool, out *core.Out) {
 	m.finishStep(now, out)
 }
 
+// AnnounceSpace tells the peers whether this node's disk is full, if that has changed.
+func (m *Machine) AnnounceSpace(now core.Now, full bool, out *core.Out) {
+	if m.roster.Self.DiskFull == full {
+		return
+	}
+	m.gossip.DetectStall(now)
+	self := m.roster.Self
+	self.DiskFull = full
+	m.roster.SetSelf(self)
+	m.finishStep(now, out)
+}
+
 // OfferRedis tells the peers whether and where this node serves clients of Redis.
 func (m *Machine) OfferRedis(now core.Now, offer core.RedisOffer, out *core.Out) {
 	m.gossip.DetectStall(now)

@@ -98,6 +98,7 @@ func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
 
 // Tick does the work that is due.
 func (c *Control) Tick(now core.Now, out *core.Out) {
+	c.AnnounceSpace(now, c.space.status().State == core.SpaceFull, out)
 	c.Machine.Tick(now, out)
 	c.background.tick(now)
 	c.advanceShutdown(now, out)

@@ -84,6 +84,7 @@ type Member struct {
 	Delivered   bool      // it stores nothing for others: no hints and no unowned keys
 	Stopped     bool      // the process has announced its end
 	DiskHangs   bool      // its disk does not answer, so peers count it as dead
+	DiskFull    bool      // it refuses new data; only the status uses this
 	// Renewed is a random number with which the member votes on guarded keys in place of Instance, because its disk has lost
 	// votes; 0: it has lost none.
 	Renewed uint64

@@ -50,6 +50,9 @@ type Question struct {
 	// Stopping asks what happens to the partitions of this member if it stops. It may return with an empty disk, so only
 	// members count that are alive and beyond Doubt. If it is empty, the question is about this node's clients at present.
 	Stopping id.Node
+	// IgnoresSpace counts full nodes as if they stored writes. Use it to route clients: a full cluster must still get their reads,
+	// and the deletes that free its space.
+	IgnoresSpace bool
 }
 
 // Verdict is the answer to a Question.
@@ -68,7 +71,7 @@ func Judge(st *core.ClusterStatus, q Question) Verdict {
 		}
 		return Verdict{Availability: &Availability{Summary: "clients cannot read or write through this node", Reads: none, Writes: none, Strict: none}}
 	}
-	c, p := newCensus(st, q.Stopping), q.Policy
+	c, p := newCensus(st, q), q.Policy
 	a := &Availability{
 		Reads: c.margin(c.reads(p)), Writes: c.margin(c.writes(p)),
 		Strict: c.margin(c.readsAndWrites(Policy{Strict: true})),
@@ -84,7 +87,7 @@ func Judge(st *core.ClusterStatus, q Question) Verdict {
 	a.Ordinary = len(failing) == 0 && !refusesTTLs
 	a.Available = a.Ordinary && (a.Guarded == nil || a.Guarded.Unavailable == 0)
 	a.Reduced = len(failing) == 0 && p.MinR+p.MinW > 0 && c.margin(c.readsAndWrites(Policy{Strict: p.Strict, Each: p.Each})).Unavailable > 0
-	a.Summary = a.summary(c.partitions, st.Decisions.Home) + clockSummary(st)
+	a.Summary = a.summary(c.partitions, st.Decisions.Home) + c.spaceSummary() + clockSummary(st)
 	return Verdict{a, failing}
 }
 

@@ -24,6 +24,14 @@ func withGuard(st *core.ClusterStatus) *core.ClusterStatus {
 	return st
 }
 
+// withFullPeers fills the disks of the last n members.
+func withFullPeers(st *core.ClusterStatus, n int) *core.ClusterStatus {
+	for i := range n {
+		st.Members[len(st.Members)-1-i].DiskFull = true
+	}
+	return st
+}
+
 func TestAvailability(t *testing.T) {
 	sloppy, strict := nodestatus.Policy{}, nodestatus.Policy{Strict: true}
 	full, waiting := coretest.Status(t, "a"), coretest.Status(t, "aaa")
@@ -60,7 +68,13 @@ func TestAvailability(t *testing.T) {
 			withGuard(coretest.Status(t, "aaa", "ddd")), sloppy, false,
 			"clients in eu can read and write; 1 more node may fail; quorums in each datacentre fail in all partitions; guarded keys fail in all partitions",
 		},
-		{full, sloppy, false, "clients can read, but writes fail in all partitions"},
+		{full, sloppy, false, "clients can read, but writes fail in all partitions; no disk space on 1 node"},
+		{withFullPeers(coretest.Status(t, "aaa"), 1), sloppy, true, can + "0 more nodes may fail; no disk space on 1 node"},
+		{withFullPeers(coretest.Status(t, "aaa"), 2), sloppy, false, "clients can read, but writes fail in all partitions; no disk space on 2 nodes"},
+		{
+			withFullPeers(withGuard(coretest.Status(t, "aaaa")), 2), sloppy, false,
+			can + "0 more nodes may fail; strict quorums fail in 8 of 16 partitions; guarded keys fail in 8 of 16 partitions; no disk space on 2 nodes",
+		},
 		{waiting, sloppy, false, "clients cannot read or write through this node"},
 	} {
 		if got := nodestatus.AvailabilityOf(c.st, c.policy); got.Summary != c.want || got.Available != c.available {

@@ -25,7 +25,8 @@ type census struct {
 }
 
 // newCensus counts the members as they are, or as a question about a stopping member needs them.
-func newCensus(st *core.ClusterStatus, stopping id.Node) *census {
+func newCensus(st *core.ClusterStatus, q Question) *census {
+	stopping := q.Stopping
 	c := &census{
 		st: st, partitions: st.Layouts.Newest().Partitions(), stopping: stopping,
 		answers: map[id.Node]bool{}, filled: map[id.Node]bool{}, stores: map[id.Node]bool{},
@@ -37,10 +38,32 @@ func newCensus(st *core.ClusterStatus, stopping id.Node) *census {
 			c.answers[m.ID], c.filled[m.ID], c.stores[m.ID] = certain, certain, certain
 		case m.Status == core.Alive || m.Status == core.Suspected:
 			c.answers[m.ID], c.filled[m.ID] = true, !m.Fill.IsFilling()
-			c.stores[m.ID] = m.ID != st.Self || st.Space.State != core.SpaceFull
+			c.stores[m.ID] = q.IgnoresSpace || !isFull(st, m)
 		}
 	}
 	return c
+}
+
+// isFull reports whether a member is known to refuse new data.
+func isFull(st *core.ClusterStatus, m *core.MemberStatus) bool {
+	if m.ID == st.Self { // its own record follows the measurement only at the next tick
+		return st.Space.State == core.SpaceFull
+	}
+	return m.DiskFull
+}
+
+// spaceSummary returns the part of the summary that counts the full disks.
+func (c *census) spaceSummary() string {
+	full := 0
+	for n, answers := range c.answers {
+		if answers && !c.stores[n] {
+			full++
+		}
+	}
+	if full == 0 {
+		return ""
+	}
+	return "; no disk space on " + plural(full, "node")
 }
 
 // Doubt says why a member of this node's datacentre cannot make up for one that stops, apart from being silent. It returns "" if
@@ -130,13 +153,13 @@ func (c *census) layouts(p Policy, own ...*ring.Layout) []*ring.Layout {
 // reduce returns the votes that are enough for a quorum. least is MinR or MinW.
 func reduce(quorum, least int) int { return min(quorum, cmp.Or(least, quorum)) }
 
-// guarded is the condition of guarded keys: a majority in each group.
+// guarded is the condition of guarded keys: a majority with disk space in each group.
 func (c *census) guarded(p ring.Partition) int {
 	least := math.MaxInt
 	for _, g := range c.st.Guard.Live {
 		voters := 0
 		for _, d := range g.Owners(p) {
-			if c.answers[d.Node] && c.st.HasDisk(d) {
+			if c.stores[d.Node] && c.st.HasDisk(d) {
 				voters++
 			}
 		}

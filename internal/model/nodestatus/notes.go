@@ -75,6 +75,7 @@ func (n *noteList) addCluster(st *Status) {
 	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
 		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel's log, and if it does not recover, restart the machine or replace the disk", m.ID)
+		n.urgentWhen(m.DiskFull && m.ID != st.Node && m.Status != "dead", "%s is full; enlarge its disk, or delete keys", m.ID)
 		explained := m.DiskHangs || st.Advice.covers(m.Home())
 		n.urgentWhen(m.State != "left" && m.Status == "dead" && !explained, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
 		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)

@@ -126,6 +126,8 @@ type Member struct {
 	NeedsSalvage bool `json:"needs_salvage,omitzero"`
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
+	// DiskFull means that the member has last reported that it refuses new data.
+	DiskFull bool `json:"disk_full,omitzero"`
 	// Unplaced means that the member's datacentre has no replicas, although other datacentres have their own.
 	Unplaced bool `json:"unplaced,omitzero"`
 	// UsesDatacentre is the datacentre whose replicas answer the member's requests. It is absent unless that is not the
@@ -341,6 +343,7 @@ func membersOf(st *core.ClusterStatus) []Member {
 			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
 			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs, Unplaced: isUnplaced(st, m.Datacentre),
+			DiskFull:    isFull(st, &m),
 			KeepsTables: m.Fill.Kept != core.KeptNone, NeedsSalvage: m.Fill.Kept == core.KeptNeeded,
 		}
 		if dc := st.DecisionsOf(m.HomeID); dc != nil && dc.Home != m.Datacentre {

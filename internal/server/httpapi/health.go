@@ -64,7 +64,7 @@ func (s *Server) whyUnavailable(st *core.ClusterStatus, keys string) string {
 	if keys == "" {
 		return ""
 	}
-	a := nodestatus.AvailabilityOf(st, s.Policy)
+	a := nodestatus.Judge(st, nodestatus.Question{Policy: s.Policy, IgnoresSpace: true})
 	if a.Available || keys == "ordinary" && a.Ordinary {
 		return ""
 	}

@@ -149,6 +149,7 @@ func PersistentPart(rec core.Member) core.Member {
 	rec.Heartbeat, rec.Changed, rec.Stamp, rec.Synced = 0, 0, core.Stamp{}, ring.Name{}
 	rec.Renewed, rec.Copied, rec.Lag, rec.Fill, rec.Compared = 0, 0, core.Lag{}, core.Fill{}, 0
 	rec.DiskHangs = false
+	rec.DiskFull = false
 	rec.Redis = core.RedisOffer{}
 	return rec
 }

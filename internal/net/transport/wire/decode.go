@@ -540,6 +540,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Delivered:   in.Delivered,
 		Stopped:     in.Stopped,
 		DiskHangs:   in.DiskHangs,
+		DiskFull:    in.DiskFull,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},

@@ -347,6 +347,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Delivered:    m.Delivered,
 		Stopped:      m.Stopped,
 		DiskHangs:    m.DiskHangs,
+		DiskFull:     m.DiskFull,
 		Site:         m.HomeID,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,

@@ -163,5 +163,5 @@ func (t *Tracker) canWriteAnyKey(st core.ClusterStatus, policy nodestatus.Policy
 			m.Status = core.Dead
 		}
 	}
-	return nodestatus.AvailabilityOf(&st, policy).Writes.Unavailable < st.Layouts.Newest().Partitions()
+	return nodestatus.Judge(&st, nodestatus.Question{Policy: policy, IgnoresSpace: true}).Writes.Unavailable < st.Layouts.Newest().Partitions()
 }
