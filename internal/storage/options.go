@@ -18,6 +18,9 @@ import (
 // machine that also runs other programs.
 const DefaultCacheBytes = 64 << 20
 
+// SpaceCheckInterval is how often engines ask Options.LowOnSpace. The deletes of one interval share the work of reclaiming.
+const SpaceCheckInterval = 2 * time.Second
+
 // Options say which engine to open, and for which node. Each durable engine gets them whole, as
 // a part of its own options.
 type Options struct {
@@ -87,6 +90,9 @@ type Options struct {
 	// should use less of the machine. It is called often and from any goroutine. It
 	// must not block and must not use the engine.
 	Throttled func() bool
+	// LowOnSpace, if not nil, reports whether the disk is low on space or full. pebble and lss then accept more work to reclaim
+	// the space of deleted data. They call it like Throttled, about once per SpaceCheckInterval.
+	LowOnSpace func() bool
 	// TimeShare, if not nil, returns the share of the time for which a compaction or a write-back of pebble should work, or 0
 	// for no limit. It is called like Throttled.
 	TimeShare func() float64

@@ -179,6 +179,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
+	o.LowOnSpace = s.isLowOnSpace
 	o.TimeShare = r.EngineWork.TimeShare
 	o.Discard, o.OnKept = s.discard, p.noteKept
 	o.MayLog, o.OnLog = s.hasEndedUpgrade, func(l storage.Log) { r.Log = l }
@@ -199,6 +200,12 @@ func (s *Service) Throttled() bool {
 	}
 	status := p.Runtime.Status()
 	return status.Background.Throttled()
+}
+
+// isLowOnSpace reports whether the node's disk is low on space or full.
+func (s *Service) isLowOnSpace() bool {
+	p := s.parts.Load()
+	return p != nil && p.Runtime.Status().Space.State != core.SpacePlenty
 }
 
 // spaceMeter returns a function that measures the space of the storage, or nil if that is off or

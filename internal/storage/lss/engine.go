@@ -164,7 +164,9 @@ func (e *Engine) append(writes []logframe.Write, moved bool) {
 // countGarbage counts the old record of a key as garbage.
 func (e *Engine) countGarbage(key string, old location) {
 	s := e.segments.byID[old.seg]
-	s.liveBytes -= recordBytes(len(key), old.valueBytes())
+	replaced := recordBytes(len(key), old.valueBytes())
+	s.liveBytes -= replaced
+	s.replacedBytes += replaced
 	if s.sealed && e.mergeable(s) {
 		e.merger.signal()
 	}

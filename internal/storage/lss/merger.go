@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -13,7 +15,24 @@ import (
 
 // merger reclaims the space of replaced records, and scrubs when there is nothing to
 // merge. One goroutine does both, because the engine has one background slot at a time.
-type merger struct{ worker }
+type merger struct {
+	worker
+	lowOnSpace atomic.Bool
+	spaceCheck *time.Timer // signals the merger; nil before the first check
+}
+
+// checkSpace notes whether the disk is low on space, and schedules the next check.
+func (e *Engine) checkSpace() {
+	if e.o.LowOnSpace == nil {
+		return
+	}
+	m := &e.merger
+	m.lowOnSpace.Store(e.o.LowOnSpace())
+	if m.spaceCheck != nil {
+		m.spaceCheck.Stop()
+	}
+	m.spaceCheck = time.AfterFunc(storage.SpaceCheckInterval, m.signal)
+}
 
 // mergeAndScrub is the function that the merger runs after each signal.
 func (e *Engine) mergeAndScrub() {
@@ -27,6 +46,7 @@ func (e *Engine) mergeAndScrub() {
 // merge merges segments until none has enough garbage.
 func (e *Engine) merge() {
 	for !e.merger.stopping() {
+		e.checkSpace()
 		source, set := e.pickSource()
 		if source == nil {
 			return
@@ -44,7 +64,9 @@ func (e *Engine) merge() {
 // mergeable reports whether a segment should be merged: it has enough garbage, or
 // scrubbing found damage in it. The unused end of its file counts as garbage.
 func (e *Engine) mergeable(s *segment) bool {
-	return s.sealed && (s.damaged || s.garbageBytes()*100 >= s.fileBytes.Load()*mergeAt)
+	// Unused ends do not count towards the lower threshold. Merged segments have them too, and would be merged forever.
+	urgent := e.merger.lowOnSpace.Load() && s.replacedBytes*100 >= s.fileBytes.Load()*urgentMergeAt
+	return s.sealed && (s.damaged || urgent || s.garbageBytes()*100 >= s.fileBytes.Load()*mergeAt)
 }
 
 // pickSource returns the mergeable segment with the largest share of garbage, and an

@@ -27,6 +27,8 @@ const (
 	// mergeAt is the share of garbage, in percent, from which a segment is merged. At
 	// 50 a merge never copies more than it frees.
 	mergeAt = 50
+	// urgentMergeAt is the share of replaced records, in percent, from which a segment is merged while the disk is low on space.
+	urgentMergeAt = 5
 	// mergeBytes and mergeRecords limit one step of a merge. They bound how long a
 	// commit may wait for it.
 	mergeBytes   = 128 << 10

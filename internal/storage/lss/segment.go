@@ -27,16 +27,18 @@ type segment struct {
 
 	// The engine's mu guards the fields below.
 
-	size      uint32            // offset of the next frame
-	liveBytes int64             // bytes of the records that are current
-	records   []logframe.Record // in log order; nil when the segment is sealed
-	minSeq    uint64            // smallest sequence number of its records
-	filter    filter            // of its keys; nil until the segment is sealed
-	flushed   bool              // the segment is full, and all of it is durable
-	sealed    bool              // the segment has a hint file and never changes again
-	setCount  int               // number of segment sets that contain it
-	retired   bool              // it has no current records; its file can be reused
-	damaged   bool              // scrubbing found damage in it or in its hint file
+	size      uint32 // offset of the next frame
+	liveBytes int64  // bytes of the records that are current
+	// replacedBytes is the part of the garbage that replaced and deleted records have caused.
+	replacedBytes int64
+	records       []logframe.Record // in log order; nil when the segment is sealed
+	minSeq        uint64            // smallest sequence number of its records
+	filter        filter            // of its keys; nil until the segment is sealed
+	flushed       bool              // the segment is full, and all of it is durable
+	sealed        bool              // the segment has a hint file and never changes again
+	setCount      int               // number of segment sets that contain it
+	retired       bool              // it has no current records; its file can be reused
+	damaged       bool              // scrubbing found damage in it or in its hint file
 }
 
 // grow increases fileBytes to end if the file was shorter.

@@ -18,6 +18,9 @@ const (
 	// this much space, and 1/garbageShare of all tables. One compaction of the reclaimer reads a piece of at most this size.
 	minGarbage   = 64 << 20
 	garbageShare = 4
+	// urgency divides both thresholds while the disk is low on space. It still limits the work: a pass rewrites at most 64 bytes
+	// for each byte that it frees.
+	urgency = 16
 	// removedShare says when a single piece is compacted: when removed records take 1/removedShare of it.
 	removedShare = 8
 	// arcShift turns a position into the number of its arc. With a terabyte, each arc has one piece.
@@ -39,11 +42,20 @@ type reclaimer struct {
 	minimum    int64
 	due        chan struct{} // says when to call reclaim
 
-	removed [1 << (64 - arcShift)]atomic.Int64 // the bytes of removed ordinary records, for each arc of the ring
+	ordinary, guarded keyspace
+}
+
+// keyspace is the part of the store that has the records of ordinary keys, or those of guarded keys.
+type keyspace struct {
+	rangeOf func(first, last ring.Position) (from, to []byte)
+	used    uint64                             // bytes in the tables at the latest call of reclaimer.measure
+	removed [1 << (64 - arcShift)]atomic.Int64 // the bytes of removed records, for each arc of the ring
 }
 
 func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minimum int64) *reclaimer {
 	r := &reclaimer{db: db, log: log, background: b, minimum: minimum, due: make(chan struct{}, 1)}
+	r.ordinary.rangeOf = core.DataRange
+	r.guarded.rangeOf = core.GuardedRange
 	r.enough.Store(minimum)
 	return r
 }
@@ -54,8 +66,12 @@ func (r *reclaimer) count(batch []core.Write) {
 	garbage := 0
 	for _, w := range batch {
 		garbage += w.Frees - len(w.Key) - len(w.Value[w.Kept:])
-		if w.Delete && w.Frees > 0 && core.IsDataKey(w.Key) {
-			r.removed[core.DataPosition(w.Key)>>arcShift].Add(int64(w.Frees))
+		switch freed := int64(w.Frees - len(w.Value)); {
+		case freed <= 0:
+		case w.Delete && core.IsDataKey(w.Key):
+			r.ordinary.removed[core.DataPosition(w.Key)>>arcShift].Add(freed)
+		case core.IsGuardedKey(w.Key): // its delete first leaves a small record, so any write that shrinks it counts
+			r.guarded.removed[core.GuardedKeyAt(w.Key).Position()>>arcShift].Add(freed)
 		}
 	}
 	switch sum := r.garbage.Add(int64(garbage)); {
@@ -75,31 +91,63 @@ func (r *reclaimer) reclaim(ctx context.Context) bool {
 	if r.log.Settle(nil, nil) != nil { // a compaction must find the writes that have made the garbage
 		return false
 	}
-	ordinary, err := r.db.EstimateDiskUsage(core.AllData())
+	used, err := r.measure()
 	if err != nil {
 		return false
 	}
-	guarded, err := r.db.EstimateDiskUsage(core.GuardedRange(0, ^ring.Position(0)))
-	if err != nil {
-		return false
-	}
-	if garbage, least := r.garbage.Load(), int64((ordinary+guarded)/garbageShare); garbage < least {
+	if garbage, least := r.garbage.Load(), used/garbageShare; garbage < least {
 		r.enough.Store(min(least, garbage+r.minimum))
-		return r.compact(ctx, core.DataRange, ordinary, r.takeRemoved)
+		return r.compact(ctx, &r.ordinary, r.takeRemoved) && r.compact(ctx, &r.guarded, r.takeRemoved)
 	}
-	r.garbage.Store(0)
-	r.enough.Store(r.minimum)
-	for i := range r.removed {
-		r.removed[i].Store(0)
-	}
-	all := func(_, _ ring.Position, _ uint64) bool { return true }
-	return r.compact(ctx, core.DataRange, ordinary, all) && r.compact(ctx, core.GuardedRange, guarded, all)
+	return r.compactAll(ctx)
 }
 
-// takeRemoved reports whether a piece, which uses so many bytes, has many removed records. If so, they no longer count as
-// garbage.
-func (r *reclaimer) takeRemoved(first, last ring.Position, used uint64) bool {
-	arcs, sum := r.removed[first>>arcShift:last>>arcShift+1], int64(0)
+// hasSomeGarbage reports whether reclaimUrgently could be worth its work.
+func (r *reclaimer) hasSomeGarbage() bool { return r.garbage.Load() >= r.minimum/urgency }
+
+// reclaimUrgently is reclaim for a disk that is low on space.
+func (r *reclaimer) reclaimUrgently(ctx context.Context) bool {
+	used, err := r.measure()
+	if err != nil {
+		return false
+	}
+	if r.garbage.Load() < used/garbageShare/urgency {
+		return true
+	}
+	return r.compactAll(ctx)
+}
+
+// measure updates the sizes of both keyspaces, and returns their sum.
+func (r *reclaimer) measure() (used int64, err error) {
+	for _, k := range []*keyspace{&r.ordinary, &r.guarded} {
+		if k.used, err = r.db.EstimateDiskUsage(k.rangeOf(0, ^ring.Position(0))); err != nil {
+			return 0, err
+		}
+		used += int64(k.used)
+	}
+	return used, nil
+}
+
+// compactAll compacts all records. It returns false if it was stopped.
+func (r *reclaimer) compactAll(ctx context.Context) bool {
+	r.garbage.Store(0)
+	r.enough.Store(r.minimum)
+	for i := range r.ordinary.removed {
+		r.ordinary.removed[i].Store(0)
+		r.guarded.removed[i].Store(0)
+	}
+	// The counts are reset first, so each delete is either found by these compactions or counted for the next ones.
+	if r.log.Settle(nil, nil) != nil {
+		return false
+	}
+	all := func([]atomic.Int64, uint64) bool { return true }
+	return r.compact(ctx, &r.ordinary, all) && r.compact(ctx, &r.guarded, all)
+}
+
+// takeRemoved reports whether the arcs of a piece, which uses so many bytes, have many removed records. If so, they no longer count
+// as garbage.
+func (r *reclaimer) takeRemoved(arcs []atomic.Int64, used uint64) bool {
+	sum := int64(0)
 	for i := range arcs {
 		sum += arcs[i].Load()
 	}
@@ -114,19 +162,16 @@ func (r *reclaimer) takeRemoved(first, last ring.Position, used uint64) bool {
 	return true
 }
 
-// compact compacts the records of one kind of keys, which use so many bytes, in the pieces for which wanted returns true. It
-// returns false if it was stopped.
-func (r *reclaimer) compact(
-	ctx context.Context, rangeOf func(first, last ring.Position) (from, to []byte), used uint64, wanted func(first, last ring.Position, used uint64) bool,
-) bool {
+// compact compacts the pieces of a keyspace for which wanted returns true. It returns false if it was stopped.
+func (r *reclaimer) compact(ctx context.Context, k *keyspace, wanted func(arcs []atomic.Int64, used uint64) bool) bool {
 	defer r.background.Done()
-	pieces := piecesOf(used, r.minimum)
+	pieces := piecesOf(k.used, r.minimum)
 	for i := range pieces {
 		first, last := pieceRange(i, pieces)
-		if !wanted(first, last, used/pieces) {
+		if !wanted(k.removed[first>>arcShift:last>>arcShift+1], k.used/pieces) {
 			continue
 		}
-		start, end := rangeOf(first, last)
+		start, end := k.rangeOf(first, last)
 		bytes, err := r.db.EstimateDiskUsage(start, end)
 		if err != nil || !r.background.Step(int(bytes), ctx.Done()) {
 			return false

@@ -25,11 +25,12 @@ func (a *admitted) Step(bytes int, _ <-chan struct{}) bool {
 func (*admitted) Done() {}
 
 // openReclaiming opens an engine that reclaims space from minGarbage bytes on, until the test ends.
-func openReclaiming(t *testing.T, minGarbage int64) (*pebble.Engine, *admitted) {
+func openReclaiming(t *testing.T, minGarbage int64, lowOnSpace bool) (*pebble.Engine, *admitted) {
 	t.Helper()
 	background := new(admitted)
 	o := options(faultfs.NewDisk().FS(), true)
 	o.Background, o.MinGarbage = background, minGarbage
+	o.LowOnSpace = func() bool { return lowOnSpace }
 	e := mustOpen(t, o)
 	t.Cleanup(func() {
 		if err := e.Close(); err != nil {
@@ -49,7 +50,7 @@ func TestSpaceOfReplacedValues(t *testing.T) {
 
 func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
 	const keys, size = 4096, 1 << 10
-	e, background := openReclaiming(t, keys*size/4)
+	e, background := openReclaiming(t, keys*size/4, false)
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, size)
 	write := func(n int, w core.Write) {
@@ -77,31 +78,64 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 // A node that gives an eighth of its partitions away gets their space back, although it writes nothing else, and does
 // not rewrite the others.
 func TestSpaceOfRemovedPartitions(t *testing.T) {
-	const keys, size = 16 << 10, 1 << 10
-	e, background := openReclaiming(t, keys*size/32)
-	random, writes := rand.NewChaCha8([32]byte{}), make([]core.Write, keys)
+	t.Run("ordinary", func(t *testing.T) { testSpaceOfRemovedPartitions(t, core.DataRange) })
+	t.Run("guarded", func(t *testing.T) {
+		long.Only(t)
+		testSpaceOfRemovedPartitions(t, core.GuardedRange)
+	})
+}
+
+func testSpaceOfRemovedPartitions(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
+	e, background := openReclaiming(t, ringBytes/32, false)
+	writes := fillRing(t, e, rangeOf)
+	before, removed := e.Stats().DiskBytes, []core.Write{}
+	for _, w := range writes[ringKeys/8 : ringKeys/4] {
+		removed = append(removed, core.Write{Key: w.Key, Delete: true, Frees: len(w.Value)})
+	}
+	commitAndWait(t, e, removed, core.Sync)
+	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-ringBytes/10 })
+	if admitted := background.bytes.Load(); admitted > ringBytes/3 {
+		t.Errorf("%d bytes were compacted, to remove %d", admitted, ringBytes/8)
+	}
+}
+
+// A tenth of the values is deleted, which is below both usual thresholds.
+func TestLowSpaceReclaimsEarlier(t *testing.T) {
+	long.Only(t)
+	e, _ := openReclaiming(t, ringBytes/4, true)
+	writes := fillRing(t, e, core.DataRange)
+	before, deletes := e.Stats().DiskBytes, []core.Write{}
+	for n := 0; n < ringKeys; n += 10 {
+		deletes = append(deletes, core.Write{Key: writes[n].Key, Value: []byte("tombstone"), Frees: len(writes[n].Value)})
+	}
+	commitAndWait(t, e, deletes, core.Sync)
+	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-ringBytes/20 })
+}
+
+// The data that fillRing writes.
+const ringKeys, ringBytes = 16 << 10, 16 << 20
+
+// fillRing spreads random values evenly over the ring, and returns their writes in order.
+func fillRing(t *testing.T, e *pebble.Engine, rangeOf func(first, last ring.Position) (from, to []byte)) []core.Write {
+	t.Helper()
+	random, writes := rand.NewChaCha8([32]byte{}), make([]core.Write, ringKeys)
 	for n := range writes {
-		writes[n].Key, _ = core.DataRange(ring.Position(n)*(^ring.Position(0)/keys+1), 0)
-		writes[n].Value = make([]byte, size)
+		position, _ := rangeOf(ring.Position(n)*(^ring.Position(0)/ringKeys+1), 0)
+		writes[n].Key = slices.Concat(position, []byte("\x02key"))
+		writes[n].Value = make([]byte, ringBytes/ringKeys)
 		_, _ = random.Read(writes[n].Value)
 	}
-	commit := func(batch []core.Write, d core.Durability) {
-		done := make(chan error, 1)
-		e.Commit(batch, d, func(err error) { done <- err })
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
+	for table := range slices.Chunk(writes, ringKeys/32) {
+		commitAndWait(t, e, table, core.Bulk)
 	}
-	for table := range slices.Chunk(writes, keys/32) {
-		commit(table, core.Bulk)
-	}
-	before, removed := e.Stats().DiskBytes, []core.Write{}
-	for _, w := range writes[keys/8 : keys/4] {
-		removed = append(removed, core.Write{Key: w.Key, Delete: true, Frees: size})
-	}
-	commit(removed, core.Sync)
-	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-keys*size/10 })
-	if admitted := background.bytes.Load(); admitted > keys*size/3 {
-		t.Errorf("%d bytes were compacted, to remove %d", admitted, keys*size/8)
+	return writes
+}
+
+func commitAndWait(t *testing.T, e *pebble.Engine, batch []core.Write, d core.Durability) {
+	t.Helper()
+	done := make(chan error, 1)
+	e.Commit(batch, d, func(err error) { done <- err })
+	if err := <-done; err != nil {
+		t.Fatal(err)
 	}
 }

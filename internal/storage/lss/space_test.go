@@ -1,0 +1,50 @@
+package lss_test
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/lss"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+)
+
+// A fifth of the data is deleted, which is too little for a merge until the disk runs low on space.
+func TestLowSpaceMergesEarlier(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const keys, size = 1000, 2 << 10
+		var low atomic.Bool
+		o := options(faultfs.NewDisk().FS(), true)
+		o.LowOnSpace = low.Load
+		e := mustOpen(t, o)
+		defer func() { _ = e.Close() }()
+		write := func(n int, w core.Write) {
+			w.Key = core.NewKey(fmt.Sprint(n)).Data()
+			e.Commit([]core.Write{w}, core.NoSync, func(err error) {
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		diskBytes := func() int64 {
+			time.Sleep(2 * storage.SpaceCheckInterval)
+			lss.Settle(e)
+			return e.Stats().DiskBytes
+		}
+		for n := range keys {
+			write(n, core.Write{Value: make([]byte, size)})
+		}
+		for n := 0; n < keys; n += 5 {
+			write(n, core.Write{Value: []byte("tombstone")})
+		}
+		before := diskBytes()
+		low.Store(true)
+		if freed := before - diskBytes(); freed < keys*size/10 {
+			t.Errorf("%d of %d bytes were freed", freed, before)
+		}
+	})
+}
