@@ -1,8 +1,13 @@
 package backup
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -28,6 +33,73 @@ func (s *Damages) add(d Damage) {
 type Report struct {
 	Files []Info `json:"files"`
 	Damages
+}
+
+// PartialWarning explains Totals.Partial to a user.
+const PartialWarning = "the backup may lack keys or have old values, because owners were down or refilling their disks when it was made"
+
+// stdinName stands for the name of a file that is read as a stream.
+const stdinName = "standard input"
+
+// MayBeIncomplete reports whether a restore of the files could miss keys. Only the last file matters, because an incremental
+// backup has all that the earlier files lack.
+func (r *Report) MayBeIncomplete() bool { return r.Files[len(r.Files)-1].Partial > 0 }
+
+// CheckStream is Check for one backup that can be read only once. The first damage ends it with an error.
+func CheckStream(ctx context.Context, from io.Reader, progress func(done, total int64)) (*Report, error) {
+	info, err := NewCodec(maxSectionBytes).checkStream(ctx, bufio.NewReaderSize(from, firstSectionBytes), progress)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", stdinName, noEOF(err))
+	}
+	return &Report{Files: []Info{info}, Damages: Damages{Damage: []Damage{}}}, nil
+}
+
+func (c *Codec) checkStream(ctx context.Context, in io.Reader, progress func(done, total int64)) (Info, error) {
+	head, headBytes, err := c.readHead(in)
+	if err != nil {
+		return Info{}, err
+	}
+	index := newWriter(c, &head) // it writes nothing, and only checks the order of the blocks
+	index.offset = int64(headBytes)
+	for ctx.Err() == nil {
+		f, err := readFrame(in)
+		if err != nil {
+			return Info{}, err
+		}
+		if f.kind == kindEnd {
+			totals, err := c.checkEnd(&f, in, index, headBytes)
+			return Info{File: stdinName, Head: head, Totals: totals, Bytes: index.offset + int64(f.size()) + tailBytes}, err
+		}
+		if int(f.partition) >= head.Partitions {
+			return Info{}, errMalformed
+		}
+		b, err := c.block(&f)
+		if err == nil {
+			err = index.note(&f, b, nil, f.partition)
+		}
+		if err != nil {
+			return Info{}, fmt.Errorf("the block at %d is damaged: %w", index.offset, err)
+		}
+		index.offset += int64(f.size())
+		progress(index.offset, 0)
+	}
+	return Info{}, context.Cause(ctx)
+}
+
+// checkEnd compares the last frame of a stream with the blocks that were read, and checks that only the tail follows.
+func (c *Codec) checkEnd(end *frame, rest io.Reader, index *writer, headBytes int) (Totals, error) {
+	totals, places, err := c.decodeEnd(end, int64(headBytes))
+	if err != nil {
+		return totals, fmt.Errorf("its end is damaged: %w", err)
+	}
+	tail, err := io.ReadAll(io.LimitReader(rest, tailBytes+1))
+	if err != nil {
+		return totals, err
+	}
+	if index.left > 0 || !slices.Equal(places, index.places) || !bytes.Equal(tail, appendTail(nil, end.size())) {
+		return totals, fmt.Errorf("its end is damaged: %w", errMalformed)
+	}
+	return totals, nil
 }
 
 // Check reads backups completely, and checks that each is based on the one before. An error means that a

@@ -20,8 +20,6 @@ type Info struct {
 	Head
 	Totals
 	Bytes int64 `json:"bytes"` // size of the file
-	// Partial counts the partitions that this run of Take has read from too few filled owners. The file does not store it.
-	Partial int `json:"partial_partitions,omitzero"`
 }
 
 // Damage is a part of a file that cannot be read.

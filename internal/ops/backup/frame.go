@@ -57,7 +57,7 @@ const (
 
 // header is the start of a frame:
 //
-//	0   kind, and 3 zero bytes
+//	0   kind, flags, and 2 zero bytes
 //	4   partition
 //	8   size of each of the two sections
 //	16  XXH64 of each section
@@ -66,17 +66,24 @@ const (
 // Integers are in little-endian order.
 type header struct {
 	kind      kind
+	flags     byte
 	partition ring.Partition
 	sizes     [2]uint32
 	sums      [2]uint64
 }
+
+// flagPartial marks a block that was read from too few filled owners. It is in the block so that a resumed backup still knows.
+// Releases up to 0.7 ignore the flags.
+const flagPartial = 1
+
+func (h *header) isPartial() bool { return h.flags&flagPartial != 0 }
 
 // size returns the size of the whole frame.
 func (h *header) size() int { return headerBytes + int(h.sizes[0]) + int(h.sizes[1]) }
 
 func (h *header) append(b []byte) []byte {
 	start := len(b)
-	b = append(b, byte(h.kind), 0, 0, 0)
+	b = append(b, byte(h.kind), h.flags, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, uint32(h.partition))
 	for _, n := range h.sizes {
 		b = binary.LittleEndian.AppendUint32(b, n)
@@ -95,6 +102,7 @@ func parseHeader(b []byte) (h header, err error) {
 		return h, errChecksum
 	}
 	h.kind, h.partition = kind(b[0]), ring.Partition(binary.LittleEndian.Uint32(b[4:]))
+	h.flags = b[1]
 	for i := range h.sizes {
 		h.sizes[i] = binary.LittleEndian.Uint32(b[8+4*i:])
 		h.sums[i] = binary.LittleEndian.Uint64(b[16+8*i:])
@@ -109,6 +117,12 @@ func parseHeader(b []byte) (h header, err error) {
 type frame struct {
 	header
 	bytes []byte // the whole frame
+}
+
+// markPartial sets flagPartial.
+func (f *frame) markPartial() {
+	f.flags |= flagPartial
+	copy(f.bytes, f.append(nil))
 }
 
 // readFrame reads the next frame without checking its sections. The error is io.EOF if there is none,

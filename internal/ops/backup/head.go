@@ -68,6 +68,8 @@ type Totals struct {
 	Keys    uint64    `json:"keys"`             // with values
 	Gone    uint64    `json:"gone"`             // that the earlier backups have, and that do not exist any more
 	Guarded uint64    `json:"guarded,omitzero"` // guarded keys among Keys
+	// Partial counts the partitions that were read from too few filled owners, so that they may lack keys or have old values.
+	Partial int `json:"partial_partitions,omitzero"`
 }
 
 // valid checks what the program relies on.
@@ -160,7 +162,12 @@ func (c *Codec) appendEnd(b []byte, t *Totals, places []place) []byte {
 	}
 	start := len(b)
 	b = c.appendFrame(b, kindEnd, 0, [2][]byte{encode(t), index})
-	return append(binary.LittleEndian.AppendUint64(b, uint64(len(b)-start)), endMark...)
+	return appendTail(b, len(b)-start)
+}
+
+// appendTail appends what follows the last frame, which has so many bytes.
+func appendTail(b []byte, endBytes int) []byte {
+	return append(binary.LittleEndian.AppendUint64(b, uint64(endBytes)), endMark...)
 }
 
 // decodeEnd decodes the last frame. The first block begins at offset.

@@ -12,6 +12,7 @@ import (
 type part struct {
 	through Name // last key that they cover; the zero name: none
 	done    bool
+	partial bool // the writer has seen a block with flagPartial
 }
 
 // add adds the next block. It returns an error if the block is not of this partition, or does not follow

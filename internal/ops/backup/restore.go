@@ -41,6 +41,8 @@ type RestoreOptions struct {
 	In    io.Reader // has the backup, if there are no paths
 	// Prefix is that of the keys to restore.
 	Prefix []byte
+	// Database, if not nil, is the only database to restore. Database 0 has the ordinary keys and the rows.
+	Database *uint8
 	// Replace also replaces the values of keys that differ from the backup.
 	Replace bool
 	// DryRun only counts.
@@ -53,11 +55,20 @@ type RestoreOptions struct {
 	Progress func(keys uint64, read, total int64)
 }
 
+// selects reports whether a record is to be restored.
+func (o *RestoreOptions) selects(rec *Record) bool {
+	otherDatabase := o.Database != nil && rec.Database != *o.Database
+	skipped := o.SkipGuarded && rec.Database != 0
+	return !otherDatabase && !skipped && bytes.HasPrefix(rec.Key.Name(), o.Prefix)
+}
+
 // Restoration is the result of Restore.
 type Restoration struct {
 	Restored
 	MoreFailed int `json:"more_failed,omitzero"` // keys that are not listed
 	Damages        // parts of the backup that are missing
+	// Partial means that the backup was read from too few filled owners, so that it may lack keys or have old values.
+	Partial bool `json:"partial,omitzero"`
 	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
 	Datacentre string `json:"datacentre,omitempty"`
 }
@@ -101,6 +112,9 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	}
 	for _, f := range files {
 		r.total += f.Bytes
+	}
+	if files[len(files)-1].Partial > 0 { // see Report.MayBeIncomplete
+		r.warnOfPartial()
 	}
 	if err = r.raiseVersions(ctx, files[0].Cluster, files.highestVersion()); err == nil {
 		err = share(ctx, o.Nodes, o.Nodes.writers(), r.interleaved(files), r.write)
@@ -180,7 +194,7 @@ func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
 			if err == nil && f.kind == kindEnd {
 				return
 			}
-			at := Damage{File: "standard input", Offset: r.addRead(int64(f.size()))}
+			at := Damage{File: stdinName, Offset: r.addRead(int64(f.size()))}
 			if err != nil { // nobody knows where the next frame begins
 				at.Why = noEOF(err).Error() + "; what follows was not restored"
 				r.addDamage(at)
@@ -192,6 +206,9 @@ func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
 				r.addDamage(at)
 				continue
 			}
+			if f.isPartial() {
+				r.warnOfPartial()
+			}
 			*highest = max(*highest, HighestIn(b.Records))
 			for _, rec := range b.Records {
 				if !yield(rec) {
@@ -199,6 +216,16 @@ func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
 				}
 			}
 		}
+	}
+}
+
+// warnOfPartial tells the user once that the backup may be incomplete.
+func (r *restoring) warnOfPartial() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.result.Partial {
+		r.result.Partial = true
+		r.Nodes.tell("warning: " + PartialWarning)
 	}
 }
 
@@ -225,7 +252,7 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 			maxKeys, maxBytes = maxUnorderedKeys, maxUnorderedBytes
 		}
 		for rec := range records {
-			if !bytes.HasPrefix(rec.Key.Name(), r.Prefix) || r.SkipGuarded && rec.Database != 0 {
+			if !r.selects(&rec) {
 				continue
 			}
 			n := rec.Size() + rec.Key.Len()

@@ -132,7 +132,7 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 	if err := t.to.finish(time.Now().UTC()); err != nil {
 		return Info{}, err
 	}
-	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset, Partial: int(t.partial.Load())}, nil
+	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset}, nil
 }
 
 // take takes the rest of a partition from a node.
@@ -225,6 +225,9 @@ func (t *taking) notePartial(p *piece) {
 
 // add writes a block.
 func (t *taking) add(f *frame, p *piece) error {
+	if p.partial {
+		f.markPartial()
+	}
 	reached, err := t.to.add(f, p.partition)
 	if err != nil {
 		return err

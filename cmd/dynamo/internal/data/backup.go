@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +47,7 @@ func newBackup() *cobra.Command {
 	var since files
 	var check, skipGuarded bool
 	cmd := &cobra.Command{
-		Use:   "backup FILE|- | --check FILE...",
+		Use:   "backup FILE|- | --check FILE...|-",
 		Short: "Copy all data of the cluster into a file",
 		Long: `Copy all data of the cluster into a file, while clients continue. Each key is
 read from a quorum, with all siblings and their times. Guarded keys of all
@@ -59,7 +60,8 @@ With --since the backup has only what has changed since an earlier one. Name
 that earlier backup and all backups that it is based on, the oldest first.
 
 --check reads backups completely, without a cluster, and checks that each is
-based on the one before.`,
+based on the one before. With - it reads one backup from standard input. It
+also fails if the last backup may lack keys because too many nodes were down.`,
 		Example: `  dynamo backup full.bak --addr 10.0.0.1:7171
   dynamo backup monday.bak --since full.bak
   dynamo backup tuesday.bak --since full.bak --since monday.bak
@@ -79,6 +81,9 @@ based on the one before.`,
 		case check && len(since) > 0:
 			return cli.Usagef(cmd, "--check and --since cannot be used together; name all files after --check")
 		case check:
+			if err := checkStdin(cmd, args); err != nil {
+				return err
+			}
 			return checkBackups(cmd, args, q.JSON)
 		case len(args) > 1:
 			return cli.Usagef(cmd, "there are %d files; name one for the backup, and earlier ones with --since", len(args))
@@ -130,6 +135,9 @@ func infoText(i *backup.Info) string {
 		keys = fmt.Sprintf("%s changed, %d gone", keys, i.Gone)
 		id += ", based on " + i.Since
 	}
+	if i.Partial > 0 {
+		keys += fmt.Sprintf(", possibly incomplete in %d of %d partitions", i.Partial, i.Partitions)
+	}
 	return fmt.Sprintf("%s: %s, %s, read from %s to %s%s\n  cluster %s, backup %s", i.File, keys, storage.Size(uint64(i.Bytes)),
 		i.Began.Format(time.RFC3339), i.Ended.Format(time.RFC3339), inDatacentre(i.Datacentre), i.Cluster, id)
 }
@@ -150,15 +158,38 @@ func keysText(keys, guarded uint64) string {
 	return fmt.Sprintf("%s (%d guarded)", cli.Plural(keys, "key"), guarded)
 }
 
+// checkStdin returns an error if a command that reads backups cannot use standard input as its arguments say.
+func checkStdin(cmd *cobra.Command, paths []string) error {
+	switch {
+	case len(paths) > 1 && slices.Contains(paths, stdStream):
+		return cli.Usagef(cmd, "- reads one backup from standard input; name no other files")
+	case paths[0] == stdStream && cli.IsTerminal(cmd.InOrStdin()):
+		return cli.Usagef(cmd, "standard input is a terminal; name a file, or redirect the input")
+	}
+	return nil
+}
+
 // checkBackups checks files.
 func checkBackups(cmd *cobra.Command, paths []string, asJSON bool) error {
 	p := cli.NewProgress(cmd.ErrOrStderr())
 	p.Begin("checking")
-	report, err := backup.Check(cmd.Context(), paths, func(done, total int64) {
-		if p.Due() {
-			p.Show(cli.ShareOf(done, total), fmt.Sprintf("checking: %s of %s", storage.Size(uint64(done)), storage.Size(uint64(total))))
+	progress := func(done, total int64) {
+		if !p.Due() {
+			return
 		}
-	})
+		text := "checking: " + storage.Size(uint64(done))
+		if total > 0 {
+			text += " of " + storage.Size(uint64(total))
+		}
+		p.Show(cli.ShareOf(done, total), text)
+	}
+	var report *backup.Report
+	var err error
+	if paths[0] == stdStream {
+		report, err = backup.CheckStream(cmd.Context(), cmd.InOrStdin(), progress)
+	} else {
+		report, err = backup.Check(cmd.Context(), paths, progress)
+	}
 	p.End()
 	switch unread, ok := errors.AsType[*os.PathError](err); {
 	case errors.Is(err, context.Canceled):
@@ -173,11 +204,16 @@ func checkBackups(cmd *cobra.Command, paths []string, asJSON bool) error {
 		b.Linef("%s", infoText(&report.Files[i]))
 	}
 	listDamage(&b, &report.Damages)
-	err = cli.PrintResult(cmd, asJSON, report, b.String())
-	if n := len(report.Damage) + report.MoreDamage; err == nil && n > 0 {
-		return cli.Exitf(cli.ExitDamaged, "%s damaged", cli.Plural(n, "part"))
+	var failure error
+	switch damaged := len(report.Damage) + report.MoreDamage; {
+	case damaged > 0:
+		failure = cli.Exitf(cli.ExitDamaged, "%s damaged", cli.Plural(damaged, "part"))
+	case report.MayBeIncomplete():
+		failure = cli.Exitf(cli.ExitDamaged, "%s; keep the older backups, and make another one when the cluster is healthy", backup.PartialWarning)
+	default:
+		b.Linef("%s passed the check", cli.Plural(len(report.Files), "file"))
 	}
-	return err
+	return cmp.Or(cli.PrintResult(cmd, asJSON, report, b.String()), failure)
 }
 
 // listSome adds a line for each of the first items. more is the number of further ones, and most is the limit

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -17,6 +18,7 @@ import (
 type restoration struct {
 	remote.Node
 	prefix          string
+	database        int
 	replace, dryRun bool
 	skipGuarded     bool
 }
@@ -41,11 +43,13 @@ versions of all guarded keys go on far above those of the backup's cluster.
 If the command is interrupted, run it again to continue.`,
 		Example: `  dynamo restore full.bak --addr 10.0.0.1:7171
   dynamo restore full.bak monday.bak --prefix cart/ --dry-run
+  dynamo restore full.bak --db 2
   dynamo restore full.bak --replace`,
 		Args: cli.Arguments(1, backup.MaxFiles),
 	}
 	r.Register(cmd, "print the result as JSON")
 	cmd.Flags().StringVar(&r.prefix, "prefix", "", "restore only keys that begin with this text")
+	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 0 has the ordinary keys and the rows (default: all)")
 	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
 	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "leave out guarded keys")
@@ -53,10 +57,13 @@ If the command is interrupted, run it again to continue.`,
 		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef(cmd, "the name of a file is empty")
-		case len(args) > 1 && slices.Contains(args, stdStream):
-			return cli.Usagef(cmd, "- reads one backup from standard input; name no other files")
-		case args[0] == stdStream && cli.IsTerminal(cmd.InOrStdin()):
-			return cli.Usagef(cmd, "standard input is a terminal; name a file, or redirect the input")
+		case r.database < 0 || r.database > core.MaxDatabase:
+			return cli.Usagef(cmd, "db is %d; it must be between 0 and %d", r.database, core.MaxDatabase)
+		case r.database != 0 && r.skipGuarded:
+			return cli.Usagef(cmd, "database %d has only guarded keys; leave out --skip-guarded", r.database)
+		}
+		if err := checkStdin(cmd, args); err != nil {
+			return err
 		}
 		return r.run(cmd, args)
 	}
@@ -76,6 +83,9 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 		Nodes: nodes, Paths: paths, Prefix: []byte(r.prefix), Replace: r.replace, DryRun: r.dryRun, SkipGuarded: r.skipGuarded,
 		Progress: ofWriting(p, "restoring", r.dryRun),
 	}
+	if cmd.Flags().Changed("db") {
+		o.Database = new(uint8(r.database))
+	}
 	if paths[0] == stdStream {
 		o.Paths, o.In = nil, cmd.InOrStdin()
 	}
@@ -92,7 +102,10 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 		return cli.Exitf(cli.ExitDamaged, "%s of the backup damaged; the keys there are missing", cli.Plural(damaged, "part"))
 	case failed > 0:
 		return cli.Exitf(cli.ExitNotDone, "%s not restored", cli.Plural(failed, "key"))
-	case r.prefix != "" && !r.JSON && result.Written+result.Present+result.Expired == 0:
+	case r.JSON || result.Written+result.Present+result.Expired > 0:
+	case o.Database != nil:
+		return cli.Printf(cmd, "the backup has no matching keys in database %d\n", r.database)
+	case r.prefix != "":
 		return cli.Printf(cmd, "the backup has no keys that begin with %q\n", r.prefix)
 	}
 	return nil

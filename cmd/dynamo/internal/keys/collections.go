@@ -173,6 +173,9 @@ func (l *collectionList) sweepAll(cmd *cobra.Command, page []listedCollection) e
 	sweeps.SetLimit(maxSweeps)
 	for i := 0; i < len(page) && ctx.Err() == nil; i++ {
 		c, query := &page[i], queryOf(cmd)
+		if l.method == http.MethodGet {
+			query.Del("w") // of a dry run
+		}
 		sweeps.Go(func() error {
 			rows, err := l.sweep(ctx, cmd, l.method, c.name(), query)
 			if err != nil {

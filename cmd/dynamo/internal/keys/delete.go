@@ -30,7 +30,7 @@ It is no error if the key does not exist.
 
 --prefix deletes the keys that 'dynamo keys PREFIX' lists, and prints their
 number. It stops at the first failure; repeat the command to delete the rest.
-Keys that are written meanwhile may remain.
+Keys that are written meanwhile may remain. --dry-run only counts.
 
 Collections are separate from keys. --all-rows deletes the collection KEY, and
 leaves a key with that name. --prefix alone deletes no rows, and says how many
@@ -40,6 +40,7 @@ With --guarded it prints the version of the delete. If the condition of
 --if-version or --if-exists does not hold, nothing is written, and the exit code
 is 9.`,
 		Example: `  dynamo delete greeting
+  dynamo delete --prefix session/ --dry-run
   dynamo delete --prefix session/
   dynamo delete inbox/ada --all-rows
   dynamo delete --prefix user/7/ --collections
@@ -58,6 +59,7 @@ is 9.`,
 	k.registerConditions(cmd)
 	cmd.Flags().StringVar(&k.prefix, "prefix", "", "delete all keys that begin with this text, which must not be empty")
 	collections := cmd.Flags().Bool("collections", false, "with --prefix: also delete the collections whose names begin with it")
+	cmd.Flags().BoolVar(&k.dryRun, "dry-run", false, "with --prefix: only count what would be deleted")
 	allRows := cmd.Flags().Bool("all-rows", false, "delete all rows; KEY is then the name of their collection")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -65,6 +67,8 @@ is 9.`,
 			return cli.Usagef(cmd, "--all-rows is for a single collection; use --collections with --prefix")
 		case len(args) == 0:
 			return k.deletePrefix(cmd, *collections)
+		case k.dryRun:
+			return cli.Usagef(cmd, "--dry-run needs --prefix")
 		case *collections:
 			return cli.Usagef(cmd, "--collections needs --prefix; use --all-rows for a single collection")
 		case *allRows:
@@ -89,6 +93,9 @@ func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 		return cli.Usagef(cmd, "--collections and --guarded exclude each other; run the command once for each")
 	}
 	if err := k.run(cmd); err != nil {
+		if k.dryRun {
+			return err
+		}
 		return withHint(err, "Keys with the prefix may be left. Repeat the command to delete them.")
 	}
 	if collections {
@@ -97,8 +104,8 @@ func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 	return k.reportDeleted(cmd)
 }
 
-// confirmDeletes makes a list complete the deletes that an earlier run has left on too few nodes. It is a header, because older
-// nodes refuse parameters that they do not know.
+// confirmDeletes makes a list complete the deletes that an earlier run has left on too few nodes, and makes the node log the
+// delete. It is a header, because older nodes refuse parameters that they do not know.
 func confirmDeletes(cmd *cobra.Command, list *nodehttp.Request) {
 	list.Header["Dynamo-Confirm-Deletes"] = cmp.Or(queryOf(cmd).Get("w"), "default")
 }

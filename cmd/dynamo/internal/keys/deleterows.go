@@ -39,12 +39,27 @@ func (k *keyList) collections(cmd *cobra.Command, method string) (*collectionLis
 // deleteCollections deletes the collections with the prefix after its keys, and prints the numbers of both.
 func (k *keyList) deleteCollections(cmd *cobra.Command) error {
 	keys := cli.Plural(k.found, "key")
-	l, err := k.collections(cmd, http.MethodDelete)
+	method := http.MethodDelete
+	if k.dryRun {
+		method = http.MethodGet
+	}
+	l, err := k.collections(cmd, method)
 	if err != nil {
+		if k.dryRun {
+			return err
+		}
 		return withHint(err, keys+" deleted. "+rowsLeftHint)
 	}
 	return cli.PrintResult(cmd, k.JSON, map[string]int{"deleted": k.found, "collections_deleted": l.found, "rows_deleted": l.rows},
-		fmt.Sprintf("%s and %s with %s deleted\n", keys, cli.Plural(l.found, "collection"), cli.Plural(l.rows, "row")))
+		fmt.Sprintf("%s and %s with %s %s\n", keys, cli.Plural(l.found, "collection"), cli.Plural(l.rows, "row"), k.deletedText()))
+}
+
+// deletedText returns the end of the summary.
+func (k *keyList) deletedText() string {
+	if k.dryRun {
+		return "would be deleted"
+	}
+	return "deleted"
 }
 
 // reportDeleted prints the number of deleted keys, and warns of the collections with the prefix. If it cannot list those, the
@@ -59,7 +74,7 @@ func (k *keyList) reportDeleted(cmd *cobra.Command) error {
 		warning = fmt.Sprintf("The rows of %s with this prefix remain. To delete them: dynamo delete --prefix %s --collections%s\n",
 			cli.Plural(left.found, "collection"), shell.Argument(k.prefix, "PREFIX"), remote.GivenFlags(cmd))
 	}
-	if err := cli.PrintResult(cmd, k.JSON, result, cli.Plural(k.found, "key")+" deleted\n"); err != nil || warning == "" {
+	if err := cli.PrintResult(cmd, k.JSON, result, cli.Plural(k.found, "key")+" "+k.deletedText()+"\n"); err != nil || warning == "" {
 		return err
 	}
 	_, err := fmt.Fprint(cmd.ErrOrStderr(), warning)

@@ -32,6 +32,7 @@ type keyList struct {
 	all    bool // with sizes: no sample
 	// deletes means that dynamo delete --prefix lists the keys, and deletes them instead of printing them.
 	deletes bool
+	dryRun  bool    // with deletes: it only counts
 	found   int     // keys so far
 	from    float64 // share of all keys before the first page
 	shown   *cli.Progress
@@ -160,6 +161,7 @@ func (k *keyList) run(cmd *cobra.Command) error {
 // take prints, counts or deletes the keys of a page.
 func (k *keyList) take(cmd *cobra.Command, page *keysPage) (err error) {
 	switch {
+	case k.dryRun:
 	case k.deletes:
 		err = k.deleteAll(cmd, page.Keys)
 	case !k.count:
@@ -200,7 +202,8 @@ func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
 	r := requestOf(cmd, http.MethodGet, "/v1/keys", "", query)
 	if k.guarded {
 		r.Path = nodehttp.GuardedKeysPath
-	} else if k.deletes {
+	}
+	if k.deletes && !k.dryRun {
 		confirmDeletes(cmd, r)
 	}
 	out := make(chan fetched, 1)
