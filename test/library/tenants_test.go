@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +25,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 )
 
@@ -182,5 +185,39 @@ func TestDatabaseRightsOverGRPC(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAuditLog(t *testing.T) {
+	t.Parallel()
+	n := startSharedNode(t)
+	send := func(user, request string, r nodehttp.Request) {
+		if a := n.http(user, request, r); a.Status != http.StatusOK {
+			t.Fatalf("%s: %s", request, a.Body)
+		}
+	}
+	if err := n.redis("db2", "SELECT 2; FLUSHDB"); err != nil {
+		t.Fatal(err)
+	}
+	send("db1", "GET /v1/guarded?prefix=listed/", nodehttp.Request{})
+	send("db1", "GET /v1/guarded?prefix=lock/", nodehttp.Request{Header: map[string]string{"Dynamo-Confirm-Deletes": "default"}})
+	block := nodehttp.Request{Body: backup.NewCodec(1<<20).AppendBlock(nil, new(backup.Block))}
+	for partition := range 2 { // all requests of a transfer share one line
+		send("ops", fmt.Sprint("GET /v1/backup?partition=", partition), nodehttp.Request{})
+		send("ops", "POST /v1/restore?dry_run=true", block)
+		send("ops", "POST /v1/restore?replace=true", block)
+	}
+	send("ops", "POST /v1/layout/fallbacks?limit=1", nodehttp.Request{})
+
+	log := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(string(must(os.ReadFile(n.logFile))(t)), "CLIENT")
+	want := []string{
+		"audit=flush user=db2 address=CLIENT interface=redis database=2",
+		"audit=delete_prefix user=db1 address=CLIENT interface=http prefix=lock/ database=1",
+		"audit=backup user=ops address=CLIENT",
+		`audit=restore user=ops address=CLIENT interface=restore prefix="" replace=true`,
+		"audit=change user=ops address=CLIENT",
+	}
+	if got := regexp.MustCompile(`audit=.*`).FindAllString(log, -1); !slices.EqualFunc(got, want, strings.HasPrefix) {
+		t.Errorf("the log is:\n%s", log)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // Change changes the cluster, and waits until the change is decided. The plan says what moves
@@ -29,7 +31,7 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 		if reply.Result.Code != core.CodeOK {
 			return reply, nodestatus.Plan{}
 		}
-		s.logger.Info("an operator has changed the cluster", "change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre,
+		auditlog.Record(s.logger, top.SenderOf(ctx), auditlog.Change, "change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre,
 			"replacement", string(c.Replacement), "replicas", c.Replicas, "force", c.Force)
 		plan, _ := p.preview(&st, c)
 		return reply, plan

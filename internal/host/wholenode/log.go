@@ -13,8 +13,8 @@ type withoutKeys struct{ slog.Handler }
 func (h withoutKeys) Handle(ctx context.Context, r slog.Record) error {
 	hidden := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		quotes := a.Key == "why" && r.Level < slog.LevelInfo // what a client did wrong, often with its key
-		if quotes || a.Key == "key" || a.Key == "path" {     // the path of an HTTP request has its key
+		quotes := a.Key == "why" && r.Level < slog.LevelInfo                  // what a client did wrong, often with its key
+		if quotes || a.Key == "key" || a.Key == "prefix" || a.Key == "path" { // the path of an HTTP request has its key
 			a.Value = slog.StringValue("hidden")
 		}
 		hidden.AddAttrs(a)

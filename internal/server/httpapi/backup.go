@@ -13,8 +13,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/dump"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 const (
@@ -44,6 +46,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
+	s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Backup, auditlog.Prefix(q.Prefix))
 	ctx, cancel := context.WithTimeout(r.Context(), maxBackupTime)
 	defer cancel()
 	control := http.NewResponseController(w)

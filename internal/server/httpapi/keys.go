@@ -7,7 +7,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // keysPath is the path of the list of keys.
@@ -54,6 +56,11 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 		return
 	}
 	defer release()
+	if q.Options.ForWrite && q.Cursor == "" {
+		// The client deletes the keys one by one, so only this list shows that the deletes belong together.
+		auditlog.Record(s.Logger, top.SenderOf(r.Context()), auditlog.DeletePrefix,
+			auditlog.Prefix(string(q.Prefix)), "database", q.Database, "collections", q.Collections)
+	}
 	page, result, err := rules.ListKeys(r.Context(), s.Backend, q)
 	switch {
 	case err != nil:

@@ -9,8 +9,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/restore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // restoreQuery is the query of a request to restore keys.
@@ -34,6 +36,10 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		s.fail(w, r, refusal(core.OpPut, err))
 		return
+	}
+	if !q.dryRun {
+		prefix, _ := transferPrefix(r) // checkRestoredPrefix has checked it
+		s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Restore, auditlog.Prefix(prefix), "replace", q.replace)
 	}
 	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {

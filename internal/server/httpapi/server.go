@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/console"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -112,6 +113,7 @@ type Server struct {
 
 	codec               *backup.Codec
 	transfers, restores *semaphore.Weighted // see maxTransfers
+	audit               auditlog.Transfers
 
 	// The values of headers that never change. A value is shown as bytes, not as a page of
 	// this origin, and must not be cached.

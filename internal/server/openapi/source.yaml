@@ -455,7 +455,7 @@ paths:
       tags: [guarded]
       summary: List guarded keys
       description: Returns a page of the guarded keys of a database, as `listKeys` does for the others.
-      parameters: [db, *page, timeout]
+      parameters: [db, *page, timeout, Dynamo-Confirm-Deletes]
       responses: *keys
 
   /health:
@@ -869,7 +869,7 @@ components:
       in: header
       description: >
         For a client that deletes what is listed: the `w` of its deletes, or `default`. The list leaves out a deleted key or row
-        only when that many nodes store the delete. An empty header has no effect.
+        only when that many nodes store the delete, and the node logs the prefix. An empty header has no effect.
       schema: {type: string, pattern: '^(default|\+?0*[1-9][0-9]*)?$'}
     Idempotency-Key:
       in: header

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -46,6 +47,7 @@ func flushDB(c *call, args [][]byte) {
 
 // awaitFlush waits for a flush that begins after the call.
 func (c *call) awaitFlush() {
+	auditlog.Record(c.session.server.Logger, c.observed.sender, auditlog.Flush, "database", c.database)
 	queue := &c.session.server.flushes[c.database]
 	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx)) })
 	if err != nil {
