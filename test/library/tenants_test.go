@@ -4,6 +4,7 @@ package library
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -27,6 +28,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 const tenantSecret = "the-right-secret"
@@ -219,5 +221,38 @@ func TestAuditLog(t *testing.T) {
 	}
 	if got := regexp.MustCompile(`audit=.*`).FindAllString(log, -1); !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("the log is:\n%s", log)
+	}
+}
+
+// A job sends few commands, but they cost more than the many gets of a web server. A slow machine only adds to the job's time.
+func TestTopFindsExpensiveCommands(t *testing.T) {
+	t.Parallel()
+	var keys strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&keys, " key%d v", i)
+	}
+	for name, job := range map[string]struct{ setup, command string }{
+		"script":       {"PING", "SELECT 1; EVAL string.rep('a',1e5):gsub('.','b') 1 report"},
+		"message":      {"PING", "PUBLISH news " + strings.Repeat("m", 500_000)},
+		"list":         {"MSET" + keys.String(), "KEYS cart:*"},
+		"guarded list": {"SELECT 2; MSET" + keys.String(), "SELECT 2; KEYS cart:*"},
+	} {
+		n := startSharedNode(t)
+		for _, commands := range []string{
+			job.setup, "CLIENT SETNAME web" + strings.Repeat("; GET a", 100), "CLIENT SETNAME job" + strings.Repeat(";"+job.command, 10),
+		} {
+			if err := n.redis("ops", commands); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		var r top.Report
+		if err := json.Unmarshal(n.http("ops", "GET /v1/top", nodehttp.Request{}).Body, &r); err != nil {
+			t.Fatal(err)
+		}
+		named := slices.DeleteFunc(r.ClientsByCPU, func(c top.BusyClient) bool { return c.Name == "" })
+		t.Logf("%s: %+v", name, named)
+		if len(named) != 2 || named[0].Name != "job" {
+			t.Errorf("%s: the job is not the first client", name)
+		}
 	}
 }

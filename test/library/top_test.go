@@ -320,3 +320,38 @@ func TestTopWithUsers(t *testing.T) {
 		t.Error("the metrics have the name of a key")
 	}
 }
+
+// Commands for different guarded keys wait for two peers that have just become silent. No key is held.
+func TestTopBlamesSilentPeersForGuardedKeys(t *testing.T) {
+	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {
+		commands := [][]any{{"KEYS", "*"}, {"FLUSHDB"}}
+		for i := range 8 {
+			commands = append(commands, []any{"SET", fmt.Sprint("written", i), "v"}, []any{"GET", fmt.Sprint("read", i)})
+		}
+		shop := l.redisAt("shop", 0)
+		shop("SELECT", "2")
+		shop("SET", "first", "v")
+		l.pass(5 * time.Second)
+		shop("SLOWLOG", "RESET")
+		l.split(0)
+		var clients sync.WaitGroup
+		for _, command := range commands {
+			clients.Go(func() {
+				db := resp.New([]string{"n1:7171"}, 1, l.net.Dialer("shop"), credentials.Credentials{})
+				defer db.Close()
+				_, _ = db.Command(t.Context(), "SELECT", "2")
+				_, _ = db.Command(t.Context(), command...) // it fails
+			})
+		}
+		clients.Wait()
+		slow := l.top().Slow
+		if len(slow) != len(commands) {
+			t.Errorf("%d of %d commands were slow", len(slow), len(commands))
+		}
+		for _, q := range slow {
+			if q.Cause != "peer" || q.Peer == "" {
+				t.Errorf("%s %s has waited for %s", q.Operation, q.Text, q.WaitedFor)
+			}
+		}
+	})
+}

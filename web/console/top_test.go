@@ -114,6 +114,7 @@ func TestSlowRequestsAndDisks(t *testing.T) {
 	report := top.Report{
 		Nodes:          []top.Node{{ID: "n3", DiskHangs: true}, {ID: "n2", Sync: 48, Background: []string{"backup"}}},
 		KeysByRequests: []top.BusyKey{}, KeysByBytes: []top.BusyKey{}, ClientsByRequests: []top.BusyClient{}, ClientsByBytes: []top.BusyClient{},
+		ClientsByCPU: []top.BusyClient{},
 		Slow: []top.SlowRequest{{
 			Node: "n1", Took: 1500, Age: 90, Operation: "SET", Error: "timeout", WaitedFor: "the disk of n2", Size: 2048,
 			Key: top.Key{Kind: top.KindGuarded, Database: 2, Text: "<i>lock"}, Client: top.Client{Interface: "redis", User: "ann"},

@@ -41,14 +41,18 @@ interface SlowRequest extends NamedKey {
 
 type BusyKey = NamedKey & Load & { size_bytes: number };
 
+type BusyClient = Client & Load & { cpu_us: number };
+
 /** GET /v1/top */
 interface Top extends Load {
   seconds: number;
+  cpu_us: number;
   nodes: NodeLoad[];
   keys_by_requests: BusyKey[];
   keys_by_bytes: BusyKey[];
-  clients_by_requests: (Client & Load)[];
-  clients_by_bytes: (Client & Load)[];
+  clients_by_requests: BusyClient[];
+  clients_by_bytes: BusyClient[];
+  clients_by_cpu: BusyClient[];
   slow: SlowRequest[];
 }
 
@@ -111,6 +115,7 @@ function draw(top: Top): void {
   const key: Column<BusyKey> = { title: "Key", style: "name", cell: drawKey };
   const keySize: Column<BusyKey> = { title: "Size", style: "figure", optional: true, cell: (row) => size(row.size_bytes) };
   const client: Column<Client> = { title: "Client", style: "name", cell: drawClient };
+  const cpuShare: Column<BusyClient> = { title: "Share", style: "figure", cell: (row) => drawShare(row.cpu_us, top.cpu_us) };
   const idle = "No requests in the last minute.";
 
   const period = `the ${Math.round(top.seconds)} s before ${clock(new Date())}`;
@@ -120,6 +125,7 @@ function draw(top: Top): void {
   show("keys-by-bytes", drawTable(top.keys_by_bytes, idle, [key, keySize, bytes, shareOf("bytes")]));
   show("clients-by-requests", drawTable(top.clients_by_requests, idle, [client, requests, shareOf("requests")]));
   show("clients-by-bytes", drawTable(top.clients_by_bytes, idle, [client, bytes, shareOf("bytes")]));
+  show("clients-by-cpu", drawTable(top.clients_by_cpu, idle, [client, requests, cpuShare]));
   show("slow", drawSlow(top));
 }
 

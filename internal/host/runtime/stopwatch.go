@@ -15,6 +15,20 @@ type stopwatch struct {
 	backgroundWrites int           // those of them that belong to background work
 }
 
+// backgroundTime divides the time of a loop's background steps among the lists and restores that have run meanwhile. The result
+// is an estimate, because it includes other background work of the same moments.
+type backgroundTime struct {
+	total   time.Duration
+	claimed time.Duration // total at the latest claim
+}
+
+// claim returns the time since total had an earlier value, except what other requests have claimed.
+func (b *backgroundTime) claim(since time.Duration) time.Duration {
+	share := b.total - max(since, b.claimed)
+	b.claimed = b.total
+	return share
+}
+
 // endStep tells a shard how long its calls since the previous endStep have taken.
 func (l *loop) endStep() {
 	if l.shard == nil {
@@ -23,6 +37,7 @@ func (l *loop) endStep() {
 	s := &l.stopwatch
 	now := l.runtime.clock.lap()
 	if wasBackground := l.shard.StepTook(now, now-s.began); wasBackground {
+		l.background.total += now - s.began
 		s.backgroundWrites += len(l.out.Writes) - s.writes
 	}
 	s.writes = len(l.out.Writes)

@@ -9,6 +9,7 @@ import (
 // beginTiming charges a request with the time until the loop has taken it from the queue.
 func (l *loop) beginTiming(now core.Now, q *core.Request) {
 	q.Timing.Stalled = l.stalled
+	q.Timing.Background = l.background.total
 	if q.Prefetched {
 		q.Timing.Charge(now.Mono, core.CauseDisk)
 	} else {
@@ -25,6 +26,9 @@ func (l *loop) endTiming(now time.Duration, r *core.Reply) {
 	measured.Took = now - r.Request.Arrived
 	measured.Cause = timing.Spent.Longest()
 	measured.Peer = timing.Peer
+	if op := r.Request.Op; op == core.OpList || op == core.OpGuardedList || op == core.OpRestoreSlice {
+		measured.CPU = l.background.claim(timing.Background)
+	}
 
 	// The clock of a machine stands still during a drain. So a long drain, as for a large map, looks to it like a slow peer or
 	// disk, although their answers were already in the queue.

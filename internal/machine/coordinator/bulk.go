@@ -117,6 +117,7 @@ func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out 
 		c.refuseRequest(q, core.CodeOverloaded, out)
 		return
 	}
+	q.Timing.Charge(now.Mono, core.CauseQueue)
 	s.used = true
 	c.bulk.pool.NoteStep(admission.Patient)
 	r.Request, r.began = q, now.Mono

@@ -36,7 +36,13 @@ func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
 	l.scan(now, out)
 }
 
+func (l *listing) deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	l.m.chargeWait(now, &l.request.Timing, e.From)
+	l.page.deliver(now, e, out)
+}
+
 func (l *listing) wake(now core.Now, out *core.Out) {
+	l.waitedInVain(now)
 	if l.awaitsRest {
 		l.collect(now, l.merged(), out)
 		return

@@ -555,6 +555,7 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 func (r *rounds) wake(now core.Now, out *core.Out) {
 	switch {
 	case r.step == pausing:
+		r.waitedInVain(now)
 		r.begin(now, true, out)
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)

@@ -7,10 +7,14 @@ import (
 
 // waitedFor charges the time since the request's previous input to a peer, or to the disk if n is this node.
 func (r *request) waitedFor(now core.Now, n id.Node) {
-	if n == r.m.config.Self {
-		r.Timing.Charge(now.Mono, core.CauseDisk)
+	r.m.chargeWait(now, &r.Timing, n)
+}
+
+func (m *Machine) chargeWait(now core.Now, t *core.Timing, n id.Node) {
+	if n == m.config.Self {
+		t.Charge(now.Mono, core.CauseDisk)
 	} else {
-		r.Timing.ChargePeer(now.Mono, n)
+		t.ChargePeer(now.Mono, n)
 	}
 }
 
@@ -25,9 +29,15 @@ func (r *request) waitedForAnswer(now core.Now, from id.Node, a *core.Proposed) 
 
 // waitedInVain is waitedFor when a timer has ended the wait.
 func (r *request) waitedInVain(now core.Now) {
-	// If this node is the proposer, its rounds know better who has not answered.
-	if len(r.asked) > 0 && !r.awaits(r.m.config.Self) {
+	switch {
+	case r.awaits(r.m.config.Self): // this node is the proposer, so its rounds know who has not answered
+		if rounds := r.m.rounds[string(r.key.Data())]; rounds != nil {
+			rounds.waitedInVain(now)
+		}
+	case len(r.asked) > 0:
 		r.waitedFor(now, r.asked[len(r.asked)-1])
+	case len(r.unanswered) > 0:
+		r.waitedFor(now, r.unanswered[0].to)
 	}
 }
 
@@ -35,22 +45,52 @@ func (r *request) waitedInVain(now core.Now) {
 // reading its request.
 func (p *proposal) hasClient() bool { return p.request != nil && p.request.id != 0 }
 
-// waitedForVote charges the running proposals with the time until an owner has answered, or has run out of time.
+// waitedForVote charges the proposals of the present round with the time until an owner has answered.
 func (r *rounds) waitedForVote(now core.Now, owner id.Node) {
-	for _, p := range r.running {
+	chargeProposals(now, r.running, owner)
+	if r.step == preparing { // the round's proposals start running only after the promises
+		chargeProposals(now, r.waiting, owner)
+	}
+}
+
+// waitedInVain is waitedForVote when a timer has ended the wait. A missing vote delays the proposals of later rounds too.
+func (r *rounds) waitedInVain(now core.Now) {
+	if r.has(outbid) {
+		return // another proposer wants the key, which waitedForRound charges
+	}
+	if owner, ok := r.missingVoter(); ok {
+		chargeProposals(now, r.running, owner)
+		chargeProposals(now, r.waiting, owner)
+	}
+}
+
+func chargeProposals(now core.Now, proposals []*proposal, owner id.Node) {
+	for _, p := range proposals {
 		if p.hasClient() {
 			p.request.waitedFor(now, owner)
 		}
 	}
 }
 
-// waitedInVain is waitedForVote when a timer has ended the wait. It charges an owner whose vote is missing.
-func (r *rounds) waitedInVain(now core.Now) {
-	for _, v := range r.voters {
+// missingVoter returns an owner that has not voted, preferably one whose answer is still awaited.
+func (p *poll) missingVoter() (owner id.Node, ok bool) {
+	for _, v := range p.voters {
 		if v.answer == awaited {
-			r.waitedForVote(now, v.node)
-			return
+			return v.node, true
 		}
+		if v.answer != granted {
+			owner = v.node
+		}
+	}
+	return owner, owner != ""
+}
+
+// waitedInVain charges a list with the time until a timer has ended its wait.
+func (l *listing) waitedInVain(now core.Now) {
+	if owner, ok := l.missingVoter(); ok {
+		l.m.chargeWait(now, &l.request.Timing, owner)
+	} else {
+		l.request.Timing.Charge(now.Mono, core.CauseQueue)
 	}
 }
 

@@ -51,6 +51,8 @@ type Timing struct {
 	peerWait time.Duration
 	// Stalled is for the shell: the total time of the loop's slow drains when it took the request.
 	Stalled time.Duration
+	// Background is like Stalled, for the total time of the loop's background work.
+	Background time.Duration
 }
 
 // Charge counts the time since the previous charge for a cause.
@@ -76,6 +78,8 @@ type Measured struct {
 	Cause    Cause   // of most of that time
 	Peer     id.Node // only meaningful with CausePeer
 	KeyBytes int     // the size of the whole key, even if the request needed only a part; 0: not known
+	// CPU is the working time of a list, a restore or a script, whose cost does not follow from its size. It is 0 for other requests.
+	CPU time.Duration
 }
 
 // Slower returns the measurement that took longer, with the larger of both keys.

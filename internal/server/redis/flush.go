@@ -49,7 +49,8 @@ func flushDB(c *call, args [][]byte) {
 func (c *call) awaitFlush() {
 	auditlog.Record(c.session.server.Logger, c.observed.sender, auditlog.Flush, "database", c.database)
 	queue := &c.session.server.flushes[c.database]
-	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx)) })
+	backend := c.newObservedBackend()
+	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx), backend) })
 	if err != nil {
 		c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
@@ -111,16 +112,16 @@ func (q *flushQueue) join() (f, previous *sharedFlush, isNew bool) {
 }
 
 // flush deletes the keys of the call's database, page by page.
-func (c *call) flush(ctx context.Context) error {
+func (c *call) flush(ctx context.Context, backend rules.Backend) error {
 	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout}
 	for {
 		var page rules.KeysPage
 		err := c.retryForFlush(func() (r core.Result, err error) {
-			page, r, err = rules.ListKeys(ctx, c.session.server.Backend, q)
+			page, r, err = rules.ListKeys(ctx, backend, q)
 			return r, err
 		})
 		if err == nil {
-			err = c.deleteAll(ctx, page.Keys)
+			err = c.deleteAll(ctx, backend, page.Keys)
 		}
 		if err != nil || page.Cursor == "" {
 			return err
@@ -130,7 +131,7 @@ func (c *call) flush(ctx context.Context) error {
 }
 
 // deleteAll deletes keys without a condition. With one, a concurrent EXPIRE would save the old content of its key.
-func (c *call) deleteAll(ctx context.Context, keys [][]byte) error {
+func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]byte) error {
 	deletes, failed := errgroup.WithContext(ctx)
 	deletes.SetLimit(maxFlushDeletes)
 	for _, key := range keys {
@@ -138,18 +139,18 @@ func (c *call) deleteAll(ctx context.Context, keys [][]byte) error {
 			break
 		}
 		deletes.Go(func() error {
-			return c.retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, key), nil })
+			return c.retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
 		})
 	}
 	return deletes.Wait()
 }
 
-func (c *call) deleteGuarded(ctx context.Context, key []byte) core.Result {
+func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) core.Result {
 	s := c.session.server
 	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
 	q.Connection = c.connection()
 	q.Background = true
-	r := s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
+	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Code == core.CodeOK {
 		s.flushes[c.database].copies.Store(int64(max(1, r.Acknowledged)))
 	}

@@ -137,6 +137,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	c.atomic = true
 	if cmd.Branches || c.command.name == "exec" {
 		cmd = c.collectEffects().Collect(cmd)
+		cmd.Apply = c.timed(cmd.Apply)
 	}
 	keep := func(r onekey.Reply) {
 		reply = r

@@ -39,6 +39,7 @@ func listingCommands() []command {
 // listing reads keys on a goroutine of its own. Listing can take long, and asks many nodes.
 type listing struct {
 	call    *call
+	backend rules.Backend
 	pattern []byte // nil: all keys
 	prefix  []byte // with which all matching keys begin
 	ofType  string // the name of their type; empty: any
@@ -47,7 +48,7 @@ type listing struct {
 // list calls read on another goroutine, if the client may list keys with the pattern. read returns false if it has set
 // the failure of the call.
 func (c *call) list(pattern []byte, read func(*listing)) {
-	l := &listing{call: c, pattern: bytes.Clone(pattern)}
+	l := &listing{call: c, backend: c.newObservedBackend(), pattern: bytes.Clone(pattern)}
 	l.prefix = syntax.LiteralPrefix(l.pattern)
 	if c.allows(c.session.server.needs.list.In(c.database), string(l.prefix)) {
 		c.inBackground(func() { read(l) })
@@ -76,7 +77,7 @@ func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	t := l.call.session
 	q.Database, q.Prefix, q.Timeout = l.call.database, l.prefix, rules.KeysTimeout
 	q.Private = t.access != nil && q.PassesOtherKeys()
-	page, result, err := rules.ListKeys(t.ctx, t.server.Backend, q)
+	page, result, err := rules.ListKeys(t.ctx, l.backend, q)
 	switch {
 	case err != nil:
 		l.call.fail(refusalOf(err))
@@ -188,7 +189,7 @@ func (l *listing) hasType(key []byte) bool {
 	}
 	q.Connection = l.call.connection()
 	q.Background = true
-	r := s.Backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
+	r := l.backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Guarded != nil {
 		return onekey.TypeName(r.Guarded) == l.ofType
 	}

@@ -2,13 +2,16 @@ package redis
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -22,6 +25,10 @@ type observed struct {
 	began  time.Duration // since Server.began
 	took   time.Duration // set when the call ends
 	logged bool          // the log has the level debug
+
+	// These fields have costs that the call's requests for keys do not show, until count takes them.
+	cpu       atomic.Int64 // nanoseconds of scripts and lists
+	published atomic.Int64 // bytes of messages
 
 	// session.mu guards these fields while the call runs.
 	counted bool          // it has counted for a key
@@ -82,12 +89,62 @@ type observedClient struct {
 func (c *call) countKey(key []byte, u usage) {
 	t := c.session
 	o := &c.observed
-	t.server.Top.Count(&top.Request{Sender: o.sender, Target: top.Target{Space: c.database, Name: key}, Bytes: u.bytes, Measured: u.slowest})
+	c.count(&top.Request{Target: top.Target{Space: c.database, Name: key}, Bytes: u.bytes, Measured: u.slowest})
 	t.mu.Lock()
 	o.counted = true
 	o.bytes += u.bytes
 	o.slowest = o.slowest.Slower(u.slowest)
 	t.mu.Unlock()
+}
+
+// count counts a request for the call's client, together with the costs that have accumulated since the previous one.
+func (c *call) count(q *top.Request) {
+	o := &c.observed
+	q.Sender = o.sender
+	q.CPU = time.Duration(o.cpu.Swap(0))
+	q.Bytes += int(o.published.Swap(0))
+	c.session.server.Top.Count(q)
+}
+
+// timed returns apply with a step that counts its running time for the call.
+func (c *call) timed(apply onekey.Apply) onekey.Apply {
+	return func(before core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+		began := time.Now()
+		after, reply := apply(before, env)
+		c.observed.cpu.Add(int64(time.Since(began)))
+		return after, reply
+	}
+}
+
+// observedBackend is the backend of a call that sends many requests, such as KEYS or FLUSHDB. It adds up their measurements.
+type observedBackend struct {
+	rules.Backend
+	call  *call
+	spent core.Spent // session.mu guards it
+}
+
+func (c *call) newObservedBackend() *observedBackend {
+	c.session.mu.Lock()
+	defer c.session.mu.Unlock()
+	c.observed.slowest.Cause = core.CauseQueue // a FLUSHDB sends no request if it shares the flush of another client
+	return &observedBackend{Backend: c.session.server.Backend, call: c}
+}
+
+// Do implements rules.Backend.
+func (b *observedBackend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+	r := b.Backend.Do(ctx, q, timeout)
+	o := &b.call.observed
+	o.cpu.Add(int64(top.RequestCPU + r.Measured.CPU))
+
+	b.call.session.mu.Lock()
+	defer b.call.session.mu.Unlock()
+	b.spent[r.Measured.Cause] += r.Measured.Took
+	o.slowest.Cause = cmp.Or(b.spent.Longest(), o.slowest.Cause)
+	if r.Measured.Cause == core.CausePeer && r.Measured.Took >= o.slowest.Took {
+		o.slowest.Took = r.Measured.Took
+		o.slowest.Peer = r.Measured.Peer
+	}
+	return r
 }
 
 // countJob is countKey for each key of a job that has ended.
@@ -120,7 +177,7 @@ func (c *call) endObserving() {
 	o.took = time.Since(s.began) - o.began
 	if !o.counted {
 		o.bytes = int(c.held.Load())
-		s.Top.Count(&top.Request{Sender: o.sender, Bytes: o.bytes})
+		c.count(&top.Request{Bytes: o.bytes})
 	}
 
 	// Other commands without keys, such as WAIT and AUTH, take long on purpose.

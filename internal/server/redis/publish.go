@@ -109,6 +109,7 @@ func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) strin
 	if !hasSpace || !e.call.tryReserve(int64(totalBytes-e.reserved)) {
 		return fmt.Sprintf("TRYAGAIN too many messages wait; a node publishes at most %d MiB a second", pubsub.BytesPerSecond>>20)
 	}
+	e.call.observed.published.Add(int64(totalBytes - e.reserved))
 	e.reserved = totalBytes
 	return ""
 }

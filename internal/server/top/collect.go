@@ -71,6 +71,7 @@ func merge(reports []*Report, limit int) *Report {
 		out.Seconds = max(out.Seconds, r.Seconds)
 		out.Requests += r.Requests
 		out.Bytes += r.Bytes
+		out.CPU += r.CPU
 		out.Nodes = append(out.Nodes, r.Nodes...)
 		out.Slow = append(out.Slow, r.Slow...)
 		keys.add(r.keyLoads())
@@ -104,10 +105,10 @@ func (r *Report) keyLoads() loads {
 	return all
 }
 
-// clientLoads returns the clients of both tables, each once.
+// clientLoads returns the clients of all tables, each once.
 func (r *Report) clientLoads() loads {
 	all := loads{}
-	for _, row := range slices.Concat(r.ClientsByRequests, r.ClientsByBytes) {
+	for _, row := range slices.Concat(r.ClientsByRequests, r.ClientsByBytes, r.ClientsByCPU) {
 		all[name{text: string(NewSender(row.Client).id)}] = row.Load
 	}
 	return all
@@ -118,6 +119,7 @@ func (r *Report) setTables(keys, clients loads, limit int) {
 	r.KeysByBytes = keys.asKeys(limit, byBytes)
 	r.ClientsByRequests = clients.asClients(limit, byRequests)
 	r.ClientsByBytes = clients.asClients(limit, byBytes)
+	r.ClientsByCPU = clients.asClients(limit, byCPU)
 }
 
 // Hide removes the names of all keys that mayRead does not allow. Their rows stay, so that the user sees that one key is busy.
@@ -135,11 +137,10 @@ func (r *Report) Hide(mayRead func(database uint8, name string) bool) {
 
 // HideOtherUsers calls [Client.HideFrom] for all clients.
 func (r *Report) HideOtherUsers(user string) {
-	for i := range r.ClientsByRequests {
-		r.ClientsByRequests[i].HideFrom(user)
-	}
-	for i := range r.ClientsByBytes {
-		r.ClientsByBytes[i].HideFrom(user)
+	for _, rows := range [][]BusyClient{r.ClientsByRequests, r.ClientsByBytes, r.ClientsByCPU} {
+		for i := range rows {
+			rows[i].HideFrom(user)
+		}
 	}
 	for i := range r.Slow {
 		r.Slow[i].Client.HideFrom(user)

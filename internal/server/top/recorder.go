@@ -27,11 +27,12 @@ const (
 	DefaultRows = 10
 )
 
-// Beyond exactRequests in an interval, one in sampleEach of the requests with less than smallBytes counts, with that weight.
+// Beyond exactRequests in an interval, one in sampleEach of the requests with less than smallBytes and smallCPU counts, with that weight.
 const (
 	exactRequests = 2000
 	sampleEach    = 16
 	smallBytes    = 16 << 10
+	smallCPU      = 500 * time.Microsecond
 )
 
 // Source has what a node measures anyway.
@@ -77,14 +78,15 @@ func (r *Recorder) Count(q *Request) {
 	if r == nil {
 		return
 	}
-	l := Load{Requests: 1, Bytes: uint64(len(q.Target.Name) + q.Bytes), Size: q.size()}
+	l := Load{Requests: 1, Bytes: uint64(len(q.Target.Name) + q.Bytes), CPU: q.estimatedCPU(), Size: q.size()}
 	switch {
-	case l.Bytes >= smallBytes: // a few large requests can be the cause, and a sample would miss them
+	case l.Bytes >= smallBytes, q.CPU >= smallCPU: // a few large requests can be the cause, and a sample would miss them
 	case r.exact.Load() < exactRequests:
 		r.exact.Add(1)
 	case rand.N(sampleEach) == 0:
 		l.Requests *= sampleEach
 		l.Bytes *= sampleEach
+		l.CPU *= sampleEach
 	default:
 		// The tables are seldom in the CPU's cache, so counting each get would take 1 % of its time.
 		return
@@ -147,7 +149,7 @@ func (r *Recorder) Report() *Report {
 	node := r.describeNode(&minute)
 	out := &Report{
 		Seconds:  seconds(min(time.Since(minute.began.at), Window)),
-		Requests: node.Requests, Bytes: node.Bytes, Nodes: []Node{node}, Slow: r.Slow(),
+		Requests: node.Requests, Bytes: node.Bytes, CPU: minute.total.CPU, Nodes: []Node{node}, Slow: r.Slow(),
 	}
 	out.setTables(minute.keys, minute.clients, MaxRows)
 	return out

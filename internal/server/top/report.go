@@ -10,12 +10,14 @@ type Report struct {
 	Seconds  float64 `json:"seconds"`  // the time that the counts cover; at most 60
 	Requests uint64  `json:"requests"` // of all clients; a command with several keys counts once for each key
 	Bytes    uint64  `json:"bytes"`    // of the keys and values that these requests have read or written
+	CPU      uint64  `json:"cpu_us"`   // the estimated CPU time of these requests, in microseconds
 	// Nodes has all members: first those that have not answered, and then the others, the slowest disk first.
 	Nodes             []Node       `json:"nodes"`
 	KeysByRequests    []BusyKey    `json:"keys_by_requests"`
 	KeysByBytes       []BusyKey    `json:"keys_by_bytes"`
 	ClientsByRequests []BusyClient `json:"clients_by_requests"`
 	ClientsByBytes    []BusyClient `json:"clients_by_bytes"`
+	ClientsByCPU      []BusyClient `json:"clients_by_cpu"`
 	// Slow has requests that took 10 ms or more: those of the last minute, the slowest first, and then older ones, the latest first.
 	Slow []SlowRequest `json:"slow"`
 }
@@ -84,6 +86,7 @@ func keyOf(t Target) Key {
 type Load struct {
 	Requests uint64 `json:"requests"`
 	Bytes    uint64 `json:"bytes"`
+	CPU      uint64 `json:"cpu_us"`     // estimated CPU time in microseconds
 	Size     uint64 `json:"size_bytes"` // the largest value, set, map or page that one of the requests has worked on
 }
 

@@ -2,6 +2,7 @@ package top
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -27,6 +28,18 @@ type Request struct {
 
 // size returns the bytes of what the request has worked on.
 func (r *Request) size() uint64 { return uint64(cmp.Or(r.KeyBytes, r.Bytes)) }
+
+// A node cannot measure single requests, because they share system calls, batches and messages. So it assumes RequestCPU for each,
+// which is about the cost of a get in a cluster of three nodes, and byteCPU for each byte.
+const (
+	RequestCPU = 50 * time.Microsecond
+	byteCPU    = 2 * time.Nanosecond
+)
+
+// estimatedCPU returns the CPU time of the request in microseconds.
+func (r *Request) estimatedCPU() uint64 {
+	return uint64((RequestCPU + time.Duration(r.Bytes)*byteCPU + r.CPU).Microseconds())
+}
 
 // Begun is a request that has not ended yet.
 type Begun struct {

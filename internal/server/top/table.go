@@ -11,7 +11,7 @@ import (
 )
 
 // buckets is the number of parts of a table, each with its own lock. With 16 slots in each, a table keeps the names that have
-// more than about 1/256 of the requests or of the bytes.
+// more than about 1/256 of the requests, of the bytes or of the CPU time.
 const buckets = 16
 
 // table counts the load of the busiest keys, or of the busiest clients. It is safe for concurrent use.
@@ -22,9 +22,9 @@ type table struct {
 
 // bucket counts the names with some of the hashes.
 type bucket struct {
-	mu                  sync.Mutex // guards the fields below
-	total               Load       // exact
-	byRequests, byBytes sketch
+	mu                         sync.Mutex // guards the fields below
+	total                      Load       // exact
+	byRequests, byBytes, byCPU sketch
 }
 
 // sketch has the names and loads for the slots of a summary. A load counts from when its name has got the slot.
@@ -44,6 +44,7 @@ func (t *table) add(target Target, l Load) {
 	b.total = b.total.plus(l)
 	b.byRequests.add(hash, l.Requests, target, l)
 	b.byBytes.add(hash, max(1, l.Bytes), target, l)
+	b.byCPU.add(hash, max(1, l.CPU), target, l)
 	b.mu.Unlock()
 }
 
@@ -67,10 +68,12 @@ func (t *table) read(reset bool) (busiest loads, total Load) {
 		total = total.plus(b.total)
 		b.byRequests.copyTo(busiest)
 		b.byBytes.copyTo(busiest)
+		b.byCPU.copyTo(busiest)
 		if reset {
 			b.total = Load{}
 			b.byRequests.summary = spacesaving.Summary{}
 			b.byBytes.summary = spacesaving.Summary{}
+			b.byCPU.summary = spacesaving.Summary{}
 		}
 		b.mu.Unlock()
 	}
@@ -80,7 +83,7 @@ func (t *table) read(reset bool) (busiest loads, total Load) {
 func (s *sketch) copyTo(all loads) {
 	for slot := range s.rows {
 		row := &s.rows[slot]
-		// Both sketches may have a name. The one that has had it for longer has counted more of the same requests.
+		// Several sketches may have a name. The one that has had it the longest has counted most of the same requests.
 		if n := nameOf(row.Target); s.summary.IsUsed(slot) && row.Requests > all[n].Requests {
 			all[n] = row.Load
 		}
@@ -88,7 +91,7 @@ func (s *sketch) copyTo(all loads) {
 }
 
 func (l Load) plus(o Load) Load {
-	return Load{Requests: l.Requests + o.Requests, Bytes: l.Bytes + o.Bytes, Size: max(l.Size, o.Size)}
+	return Load{Requests: l.Requests + o.Requests, Bytes: l.Bytes + o.Bytes, CPU: l.CPU + o.CPU, Size: max(l.Size, o.Size)}
 }
 
 // name is a Target that can be the key of a map. The text of a client's name is its Sender.id.
@@ -108,7 +111,7 @@ func (all loads) add(more loads) {
 	}
 }
 
-// byRequests and byBytes are the orders of the tables, the highest load first.
+// byRequests, byBytes and byCPU are the orders of the tables, the highest load first.
 func byRequests(a, b Load) int {
 	return cmp.Or(cmp.Compare(b.Requests, a.Requests), cmp.Compare(b.Bytes, a.Bytes))
 }
@@ -116,6 +119,8 @@ func byRequests(a, b Load) int {
 func byBytes(a, b Load) int {
 	return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Requests, a.Requests))
 }
+
+func byCPU(a, b Load) int { return cmp.Compare(b.CPU, a.CPU) }
 
 // first returns up to limit names in an order. Equal loads have a random order: by an alphabetical one, users could work out a
 // hidden name from its place among their own keys.
@@ -127,7 +132,7 @@ func (all loads) first(limit int, order func(a, b Load) int) []name {
 // trimmed returns the loads that are among the first MaxRows in any order.
 func (all loads) trimmed() loads {
 	kept := loads{}
-	for _, n := range slices.Concat(all.first(MaxRows, byRequests), all.first(MaxRows, byBytes)) {
+	for _, n := range slices.Concat(all.first(MaxRows, byRequests), all.first(MaxRows, byBytes), all.first(MaxRows, byCPU)) {
 		kept[n] = all[n]
 	}
 	return kept

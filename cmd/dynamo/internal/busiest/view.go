@@ -47,8 +47,10 @@ func (v view) lines() []string {
 	}
 	ofRequests := func(l top.Load) float64 { return float64(l.Requests) / float64(max(1, v.Requests)) }
 	ofBytes := func(l top.Load) float64 { return float64(l.Bytes) / float64(max(1, v.Bytes)) }
+	ofCPU := func(l top.Load) float64 { return float64(l.CPU) / float64(max(1, v.CPU)) }
 	v.addKeys(p, "KEYS BY REQUESTS", v.KeysByRequests, ofRequests)
 	v.addKeys(p, "KEYS BY BYTES", v.KeysByBytes, ofBytes)
+	v.addClients(p, "CLIENTS BY CPU TIME", v.ClientsByCPU, ofCPU)
 	v.addClients(p, "CLIENTS BY REQUESTS", v.ClientsByRequests, ofRequests)
 	v.addClients(p, "CLIENTS BY BYTES", v.ClientsByBytes, ofBytes)
 	return p.lines
