@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 func infoCommands() []command {
@@ -159,6 +160,8 @@ func config(c *call, args [][]byte) {
 		{"maxmemory-policy", "noeviction"},
 		{"proto-max-bulk-len", fmt.Sprint(c.session.server.Limits.MaxValueBytes)},
 		{"save", ""},
+		{"slowlog-log-slower-than", fmt.Sprint(top.SlowTime.Microseconds())},
+		{"slowlog-max-len", fmt.Sprint(top.MaxSlow)},
 		{"timeout", "0"},
 	} {
 		if slices.ContainsFunc(args[2:], func(pattern []byte) bool {

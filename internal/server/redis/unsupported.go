@@ -21,7 +21,9 @@ type catalogue struct {
 
 func newCatalogue() catalogue {
 	specs := onekey.NewTable()
-	return catalogue{specs, newOrdinaryTable(specs, false), newOrdinaryTable(specs, true), newGuardedTable(specs)}
+	k := catalogue{specs, newOrdinaryTable(specs, false), newOrdinaryTable(specs, true), newGuardedTable(specs)}
+	k.addAdvice()
+	return k
 }
 
 // tableOf returns the commands of a database.

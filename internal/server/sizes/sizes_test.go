@@ -149,6 +149,7 @@ func TestSumFindsSmallKeysAmongManyPrefixes(t *testing.T) {
 }
 
 func TestPrefixOf(t *testing.T) {
+	const uuid, hash = "3f2b8c1e-9a4d-4e7b-b1c6-0d5e8f7a2c94", "d41d8cd98f00b204e9800998ecf8427e"
 	for _, test := range []struct{ kind, known, name, want string }{
 		{Ordinary, "", "cart/7/items", "cart/"},
 		{Ordinary, "cart/", "cart/7/items", "cart/7/"},
@@ -159,6 +160,13 @@ func TestPrefixOf(t *testing.T) {
 		{Ordinary, "", "sess_f3a9", "sess_"},
 		{Ordinary, "", "user17", "user"},
 		{Ordinary, "", "f3a9", ""},
+		{Ordinary, "", uuid, ""},
+		{Ordinary, "", uuid + ".json", ""},
+		{Ordinary, "", uuid + "/orders/7", uuid + "/"},
+		{Ordinary, "job:", "job:" + uuid, "job:"},
+		{Ordinary, "", "job-" + uuid + ":lock", "job-"},
+		{Ordinary, ":1:", ":1:views.decorators.cache.cache_page..GET." + hash + ".de.Europe/Berlin", ":1:views."},
+		{Ordinary, "", "user00000000000000000017", "user"},
 		{Ordinary, "", "//", ""},
 		{Ordinary, "", "\xff/1", "\xff/"},
 		{Rows, "", "inbox/ann", "inbox/"},
