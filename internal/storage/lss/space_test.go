@@ -11,15 +11,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // A fifth of the data is deleted, which is too little for a merge until the disk runs low on space.
 func TestLowSpaceMergesEarlier(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
-		const keys, size = 1000, 2 << 10
+		const keys, size = 1000, 32 << 10
 		var low atomic.Bool
 		o := options(faultfs.NewDisk().FS(), true)
 		o.LowOnSpace = low.Load
+		o.SegmentBytes = 2 << 20 // much larger than one step of a merge, as in production
 		e := mustOpen(t, o)
 		defer func() { _ = e.Close() }()
 		write := func(n int, w core.Write) {

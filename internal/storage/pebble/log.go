@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"iter"
@@ -103,7 +104,8 @@ func (e *Engine) endDirectCommits() error {
 func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
 	g := e.ingester
 	e.countLogStalls(storage.StallMemory)
-	paths, err := g.writeTables(writes)
+	e.splitter.update(e.db.Metrics().DiskSpaceUsage())
+	paths, err := g.writeTables(writes, e.splitter)
 	if err != nil {
 		return err
 	}
@@ -124,11 +126,19 @@ func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
 func hasSpaceInLevel0(m *pebble.Metrics) bool { return m.Levels[0].Sublevels < l0StopTables }
 
 // writeTables writes sorted writes to new tables for level 0.
-func (g *ingester) writeTables(writes iter.Seq[core.Write]) (paths []string, err error) {
+func (g *ingester) writeTables(writes iter.Seq[core.Write], split *splitter) (paths []string, err error) {
 	var table *sstable.Writer
 	size := 0
+	var end []byte // of the table; nil: only its size ends it
 	for w := range writes {
+		if table != nil && end != nil && bytes.Compare(toPebbleKey(w.Key), end) >= 0 {
+			if err := table.Close(); err != nil {
+				return nil, err
+			}
+			table = nil
+		}
 		if table == nil {
+			end = split.tableEnd(toPebbleKey(w.Key))
 			paths, size = append(paths, g.newPath()), 0
 			if table, err = g.createTable(paths[len(paths)-1], g.firstLevel, g.log.IsPressed); err != nil {
 				return nil, err

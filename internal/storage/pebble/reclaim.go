@@ -36,6 +36,7 @@ const (
 type reclaimer struct {
 	db         *pebble.DB
 	log        *writeback.Log
+	splitter   *splitter
 	background storage.Background
 	garbage    atomic.Int64 // the estimated bytes of replaced data in the tables
 	enough     atomic.Int64 // the garbage at which the reclaimer looks again
@@ -52,8 +53,8 @@ type keyspace struct {
 	removed [1 << (64 - arcShift)]atomic.Int64 // the bytes of removed records, for each arc of the ring
 }
 
-func newReclaimer(db *pebble.DB, log *writeback.Log, b storage.Background, minimum int64) *reclaimer {
-	r := &reclaimer{db: db, log: log, background: b, minimum: minimum, due: make(chan struct{}, 1)}
+func newReclaimer(db *pebble.DB, log *writeback.Log, split *splitter, b storage.Background, minimum int64) *reclaimer {
+	r := &reclaimer{db: db, log: log, splitter: split, background: b, minimum: minimum, due: make(chan struct{}, 1)}
 	r.ordinary.rangeOf = core.DataRange
 	r.guarded.rangeOf = core.GuardedRange
 	r.enough.Store(minimum)
@@ -114,6 +115,14 @@ func (r *reclaimer) reclaimUrgently(ctx context.Context) bool {
 	if r.garbage.Load() < used/garbageShare/urgency {
 		return true
 	}
+	levels, err := r.db.SSTables()
+	if err != nil {
+		return false
+	}
+	if largestOverlap(levels)+uint64(r.splitter.pieceBytes())+2*minPieceBytes > r.splitter.freeBytes() {
+		// The disk has almost no space, or much less than when the tables were split. A compaction that filled it would stop the node.
+		return true
+	}
 	return r.compactAll(ctx)
 }
 
@@ -125,6 +134,7 @@ func (r *reclaimer) measure() (used int64, err error) {
 		}
 		used += int64(k.used)
 	}
+	r.splitter.update(uint64(used)) // another program may have filled the disk since the latest write-back
 	return used, nil
 }
 
@@ -165,7 +175,7 @@ func (r *reclaimer) takeRemoved(arcs []atomic.Int64, used uint64) bool {
 // compact compacts the pieces of a keyspace for which wanted returns true. It returns false if it was stopped.
 func (r *reclaimer) compact(ctx context.Context, k *keyspace, wanted func(arcs []atomic.Int64, used uint64) bool) bool {
 	defer r.background.Done()
-	pieces := piecesOf(k.used, r.minimum)
+	pieces := piecesOf(k.used, min(r.minimum, r.splitter.pieceBytes()))
 	for i := range pieces {
 		first, last := pieceRange(i, pieces)
 		if !wanted(k.removed[first>>arcShift:last>>arcShift+1], k.used/pieces) {
