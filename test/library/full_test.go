@@ -158,7 +158,7 @@ func TestVirtualSpaceLimits(t *testing.T) {
 // When all disks are full, the status says that writes fail. Load balancers must still send reads and deletes.
 func TestVirtualFullCluster(t *testing.T) {
 	inLab(t, 3, 1, nil, func(_ *testing.T, l *lab) {
-		setFree := func(mebibytes int64) {
+		setFree := func(mebibytes uint64) {
 			for _, h := range l.hosts {
 				h.left.Store(mebibytes)
 			}

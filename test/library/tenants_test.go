@@ -132,7 +132,7 @@ func TestDatabaseRightsOverRedis(t *testing.T) {
 	for allowed, requests := range map[string][]string{
 		"db0": {"SET a v GET", "DBSIZE", "MULTI; INCR n; EXEC"},
 		"db1": {"SELECT 1; SET a v GET", "SELECT 2; MULTI; SELECT 1; DEL a; SELECT 2; EXEC"},
-		"db2": {"SELECT 2; FLUSHDB", "SELECT 2; KEYS *", "SELECT 2; EVAL return(1) 2 a b", "SELECT 2; WATCH a"},
+		"db2": {"SELECT 2; FLUSHDB", "SELECT 2; DBSIZE", "SELECT 2; EVAL return(1) 2 a b", "SELECT 2; WATCH a"},
 		"ops": {"SELECT 2; PUBLISH news m", "SLOWLOG RESET"},
 	} {
 		for _, request := range requests {
@@ -234,8 +234,8 @@ func TestTopFindsExpensiveCommands(t *testing.T) {
 	for name, job := range map[string]struct{ setup, command string }{
 		"script":       {"PING", "SELECT 1; EVAL string.rep('a',1e5):gsub('.','b') 1 report"},
 		"message":      {"PING", "PUBLISH news " + strings.Repeat("m", 500_000)},
-		"list":         {"MSET" + keys.String(), "KEYS cart:*"},
-		"guarded list": {"SELECT 2; MSET" + keys.String(), "SELECT 2; KEYS cart:*"},
+		"list":         {"MSET" + keys.String(), "DBSIZE"},
+		"guarded list": {"SELECT 2; MSET" + keys.String(), "SELECT 2; DBSIZE"},
 	} {
 		n := startSharedNode(t)
 		for _, commands := range []string{

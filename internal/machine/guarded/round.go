@@ -526,6 +526,7 @@ func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
 // retry gives up the present question. The proposals are executed again, which finds their outcomes if the owners have
 // accepted them after all.
 func (r *rounds) retry(now core.Now, out *core.Out) {
+	r.waitedInVain(now)
 	code := r.obstacle()
 	if code == core.CodeStorageFull {
 		r.needsFullDisk = true
@@ -560,7 +561,6 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)
 	default:
-		r.waitedInVain(now)
 		for _, v := range r.voters {
 			if v.answer == awaited && v.node != r.m.config.Self {
 				r.m.contact(v.node).ping(now, r.key, out)

@@ -53,7 +53,7 @@ func (r *rounds) waitedForVote(now core.Now, owner id.Node) {
 	}
 }
 
-// waitedInVain is waitedForVote when a timer has ended the wait. A missing vote delays the proposals of later rounds too.
+// waitedInVain is waitedForVote when the wait has ended without a majority. A missing vote delays the proposals of later rounds too.
 func (r *rounds) waitedInVain(now core.Now) {
 	if r.has(outbid) {
 		return // another proposer wants the key, which waitedForRound charges
