@@ -231,7 +231,7 @@ func TestHide(t *testing.T) {
 		r.KeepIfSlow(get(key, time.Second))
 	}
 	report := r.Report()
-	report.Hide(func(name string) bool { return name == "public" })
+	report.Hide(func(_ uint8, name string) bool { return name == "public" })
 	text, err := json.Marshal(report)
 	if err != nil {
 		t.Fatal(err)
