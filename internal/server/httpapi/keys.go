@@ -7,7 +7,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // keysPath is the path of the list of keys.
@@ -47,13 +49,18 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 		s.fail(w, r, refusal(q.Op(), refused))
 		return
 	}
-	q.Private = s.Users != nil && len(q.Prefix) > 0
+	q.Private = s.Users != nil && q.PassesOtherKeys()
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
 		s.fail(w, r, failed(q.Op(), core.Result{Code: core.CodeOverloaded}))
 		return
 	}
 	defer release()
+	if r.Header.Get(HeaderConfirmDeletes) != "" && q.Cursor == "" {
+		// The client deletes the keys one by one, so only this list shows that the deletes belong together.
+		auditlog.Record(s.Logger, top.SenderOf(r.Context()), auditlog.DeletePrefix,
+			auditlog.Prefix(string(q.Prefix)), "database", q.Database, "collections", q.Collections)
+	}
 	page, result, err := rules.ListKeys(r.Context(), s.Backend, q)
 	switch {
 	case err != nil:

@@ -150,6 +150,7 @@ func PersistentPart(rec core.Member) core.Member {
 	rec.Renewed, rec.Copied, rec.Lag, rec.Fill, rec.Compared = 0, 0, core.Lag{}, core.Fill{}, 0
 	rec.AcceptsLoss = false
 	rec.DiskHangs = false
+	rec.DiskFull = false
 	rec.Redis = core.RedisOffer{}
 	return rec
 }

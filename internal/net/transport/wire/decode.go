@@ -545,6 +545,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Delivered:   in.Delivered,
 		Stopped:     in.Stopped,
 		DiskHangs:   in.DiskHangs,
+		DiskFull:    in.DiskFull,
 		AcceptsLoss: in.AcceptsLoss,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,

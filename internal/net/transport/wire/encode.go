@@ -348,6 +348,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Delivered:    m.Delivered,
 		Stopped:      m.Stopped,
 		DiskHangs:    m.DiskHangs,
+		DiskFull:     m.DiskFull,
 		AcceptsLoss:  m.AcceptsLoss,
 		Site:         m.HomeID,
 		Renewed:      m.Renewed,
