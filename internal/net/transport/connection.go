@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
@@ -59,6 +60,16 @@ func (t *Transport) connect(carrier *Carrier, addr string) (*connection, error) 
 	c.closeLink = sync.OnceFunc(func() { _ = c.link.Close() })
 	t.running.Go(func() { c.receive(t.ctx) })
 	return c, nil
+}
+
+// reportConnectFailure passes an error of connect on to Options.ConnectFailed.
+func (t *Transport) reportConnectFailure(addr string, err error) {
+	// A timeout may mean that this process was suspended, and says nothing about the peer then.
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	timedOut := errors.Is(err, errConnectTimeout) || isNetErr && netErr.Timeout()
+	if t.options.ConnectFailed != nil && !timedOut && t.ctx.Err() == nil {
+		t.options.ConnectFailed(addr)
+	}
 }
 
 // handshake opens the link of c within ConnectTimeout.

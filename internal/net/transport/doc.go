@@ -22,7 +22,8 @@
 // sends the whole queue as one message. Large envelopes are sent in parts between the batches
 // (splitter.go), and the receiver joins them (assembler.go).
 //
-// A peer connects only if there is something to send. After a failed attempt the next one follows
+// A peer connects if there is something to send, and once after a connection in use has broken, so
+// that Options.ConnectFailed reports a crashed node at once. After a failed attempt the next one follows
 // after a pause, which grows from 50 ms to a second (pace.go). Until then all messages for the
 // address fail at once.
 //

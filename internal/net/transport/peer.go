@@ -21,6 +21,8 @@ type peer struct {
 	used    atomic.Bool   // something was sent by flushAtOnce since the idle timer was set
 	waiting atomic.Bool   // the queue will be flushed after longestWait
 
+	reconnect <-chan time.Time // fires when a broken connection is to be replaced; only the peer's goroutine uses it
+
 	sending  sync.Mutex  // held by the goroutine that sends; guards the fields below
 	conn     *connection // nil if there is none; only the peer's goroutine replaces it
 	pace     pace
@@ -69,6 +71,8 @@ func (p *peer) runOnce(idle *time.Timer) bool {
 		do = p.checkProgress
 	case <-broken:
 		do = p.disconnect
+	case <-p.reconnect:
+		do = func() { p.ready() }
 	case <-p.redial:
 		do = p.replace
 	case <-idle.C:
@@ -190,6 +194,7 @@ func (p *peer) ready() bool {
 	if p.conn, err = p.t.connect(&p.t.options.Carrier, p.addr); err != nil {
 		attempts := p.pace.failed()
 		p.t.options.Logger.Debug("cannot connect to peer", "addr", p.addr, "attempt", attempts, "error", err)
+		p.t.reportConnectFailure(p.addr, err)
 	}
 	return err == nil
 }
@@ -230,12 +235,18 @@ func (p *peer) disconnectAfter(err error) {
 		return
 	}
 	p.conn = nil
+	hasBroken := err != nil || !c.alive()
 	err = errors.Join(err, c.close())
 	p.abortTransfers()
 	if errors.Is(err, ErrFinished) {
 		p.pace.succeeded()
 	} else {
 		p.pace.ended(c.born)
+		// Without this attempt, an idle node would notice a crash only at its next gossip. An unused connection is not
+		// replaced, or the attempts might never end.
+		if hasBroken && c.right {
+			p.reconnect = time.After(time.Until(p.pace.next))
+		}
 	}
 	p.t.options.Logger.Debug("connection to peer ended", "addr", p.addr, "error", err)
 }

@@ -38,6 +38,10 @@ type Options struct {
 	// Dial connects to a host and port, with TLS if that is configured. nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// ConnectFailed is called when an attempt to connect to addr has failed without a timeout, usually because no process
+	// listens there. It must not block, and may be nil.
+	ConnectFailed func(addr string)
+
 	// Rule says which connections are allowed, after Dial and in Accept.
 	Rule certs.Rule
 }

@@ -1,0 +1,68 @@
+package transport
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// fragileLink ends when breaks is closed.
+type fragileLink struct {
+	Link
+	breaks chan struct{}
+}
+
+func (l fragileLink) Receive() (wire.PartAnswer, error) {
+	<-l.breaks
+	return wire.PartAnswer{}, io.EOF
+}
+
+func TestBrokenConnectionIsDialledOnceMore(t *testing.T) {
+	for dialErr, wantReports := range map[error]int32{syscall.ECONNREFUSED: 1, os.ErrDeadlineExceeded: 0, nil: 0} {
+		bubble.Test(t, func(t *testing.T) {
+			var dials, reports atomic.Int32
+			breaks := make(chan struct{})
+			w := &testTable{format: core.FormatNewest}
+			o := w.options()
+			o.ConnectFailed = func(string) { reports.Add(1) }
+			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				if dials.Add(1) > 1 && dialErr != nil {
+					return nil, dialErr
+				}
+				return w.options().Dial(ctx, addr)
+			}
+			o.Carrier.Handshake = func(conn net.Conn, addr string, nodes certs.Nodes) (Link, core.Format, error) {
+				link, format, err := w.handshake(conn, addr, nodes)
+				return fragileLink{link, breaks}, format, err
+			}
+			transport, err := New(o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer transport.Close()
+			e := envelope(1, 1, time.Hour)
+			e.To = "n2"
+			transport.Send("a:1", e)
+			time.Sleep(longestPause)
+			close(breaks)
+			for _, pause := range []time.Duration{time.Millisecond, time.Minute} {
+				time.Sleep(pause)
+				synctest.Wait()
+				if dials.Load() != 2 || reports.Load() != wantReports {
+					t.Errorf("%v: %d dials and %d reports after %v", dialErr, dials.Load(), reports.Load(), pause)
+				}
+			}
+		})
+	}
+}
