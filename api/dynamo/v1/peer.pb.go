@@ -6770,10 +6770,16 @@ type Member struct {
 	// Redis_readiness says whether Sentinel may name the member: 0 not known, 1 it does not serve, 2 it has no quorum,
 	// 3 only as a last choice, 4 yes.
 	RedisReadiness uint32 `protobuf:"varint,28,opt,name=redis_readiness,json=redisReadiness,proto3" json:"redis_readiness,omitempty"`
-	// Sentinel_used says that the member knows of a client of Sentinel in the cluster.
-	SentinelUsed  bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Sentinel_used says that a client has used Sentinel at the member; in release 0.7, at any member.
+	SentinelUsed bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
+	// Sentinel_addr is the host:port of the member's Sentinel port, or empty. Release 0.7 ignores it and the next two fields.
+	SentinelAddr string `protobuf:"bytes,33,opt,name=sentinel_addr,json=sentinelAddr,proto3" json:"sentinel_addr,omitempty"`
+	// Sentinel_claim is above 0 if the member claims the default master name. The highest claim wins.
+	SentinelClaim uint64 `protobuf:"varint,34,opt,name=sentinel_claim,json=sentinelClaim,proto3" json:"sentinel_claim,omitempty"`
+	// Redis_recovering says that the member has restarted or failed, and has not been ready for a minute since.
+	RedisRecovering bool `protobuf:"varint,35,opt,name=redis_recovering,json=redisRecovering,proto3" json:"redis_recovering,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -7005,6 +7011,27 @@ func (x *Member) GetRedisReadiness() uint32 {
 func (x *Member) GetSentinelUsed() bool {
 	if x != nil {
 		return x.SentinelUsed
+	}
+	return false
+}
+
+func (x *Member) GetSentinelAddr() string {
+	if x != nil {
+		return x.SentinelAddr
+	}
+	return ""
+}
+
+func (x *Member) GetSentinelClaim() uint64 {
+	if x != nil {
+		return x.SentinelClaim
+	}
+	return 0
+}
+
+func (x *Member) GetRedisRecovering() bool {
+	if x != nil {
+		return x.RedisRecovering
 	}
 	return false
 }
@@ -7815,7 +7842,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xe7\x06\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xde\a\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7850,7 +7877,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"redis_addr\x18\x1b \x01(\tR\tredisAddr\x12'\n" +
 	"\x0fredis_readiness\x18\x1c \x01(\rR\x0eredisReadiness\x12#\n" +
-	"\rsentinel_used\x18\x1d \x01(\bR\fsentinelUsed\"\xd4\x01\n" +
+	"\rsentinel_used\x18\x1d \x01(\bR\fsentinelUsed\x12#\n" +
+	"\rsentinel_addr\x18! \x01(\tR\fsentinelAddr\x12%\n" +
+	"\x0esentinel_claim\x18\" \x01(\x04R\rsentinelClaim\x12)\n" +
+	"\x10redis_recovering\x18# \x01(\bR\x0fredisRecovering\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

@@ -42,6 +42,7 @@ type Handler interface {
 	Process()               // must follow one or more calls of Deliver
 	EndRound() (again bool) // may take the place of Process
 	SendFailed(e *core.Envelope)
+	ConnectFailed(addr string)
 	// DistanceTo says where the node at addr is.
 	DistanceTo(addr string) core.Distance
 }

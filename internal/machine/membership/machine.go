@@ -238,6 +238,9 @@ func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	m.finishStep(now, out)
 }
 
+// ConnectFailed tells the machine that addr accepts no connection. That changes only its Status.
+func (m *Machine) ConnectFailed(addr string) { m.health.ConnectFailed(addr) }
+
 // Join makes this node a member of its seeds' cluster. The reply comes when the node has
 // stored the cluster, members and layouts durably, or has failed to join.
 func (m *Machine) Join(now core.Now, q *core.Request, out *core.Out) {

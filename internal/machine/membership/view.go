@@ -137,7 +137,7 @@ func (m *Machine) Status() core.ClusterStatus {
 // memberStatuses returns all members with their status. The slice is never changed later.
 func (m *Machine) memberStatuses() []core.MemberStatus {
 	r := m.roster
-	if !m.statusInputs.Update(r.Revision.Records, m.health.Revision, m.health.FirstAnswers) && m.statuses != nil {
+	if !m.statusInputs.Update(r.Revision.Records, m.health.Revision, m.health.Contacts) && m.statuses != nil {
 		return m.statuses
 	}
 	all, self, at := make([]core.MemberStatus, 0, len(r.Peers)+1), core.MemberStatus{Member: r.Self, Status: core.Alive}, 0

@@ -473,6 +473,8 @@ type MemberStatus struct {
 	// node itself, it reports whether any member has answered. The status alone does not show it:
 	// heartbeats also arrive from a member that nobody can reach yet.
 	Reached bool
+	// Unresponsive means that the member refuses connections, or that its answer to gossip is overdue. Its Status may still be Alive.
+	Unresponsive bool
 	// Older means that the member's program is too old for the cluster. It counts as dead.
 	Older bool
 	// Circuit is the state of the breaker for the member, and Changes counts its changes.

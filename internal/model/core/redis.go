@@ -5,7 +5,12 @@ package core
 type RedisOffer struct {
 	Addr         string // host:port for clients of Redis; empty: Member.Addr
 	Readiness    Readiness
-	SentinelUsed bool // the member knows that a client uses Sentinel, at any node
+	SentinelUsed bool // a client has used Sentinel at the member since its start; release 0.7: at any member
+
+	// Release 0.7 ignores the fields below.
+	SentinelAddr string // host:port of the member's Sentinel port; empty: it has none
+	Claim        uint64 // among equally ready members, the highest claim has the default name; 0: the member does not claim it
+	Recovering   bool   // the member has restarted or failed, and has not been ready for a minute since
 }
 
 // Readiness is a member's own opinion of whether clients should come to it.

@@ -159,6 +159,9 @@ func (g *Gossip) round(now core.Now, regular bool, out *core.Out) {
 			picked = append(picked, p)
 		}
 	}
+	if p := g.sentinelMaster(); p != nil && regular && !slices.Contains(picked, p) {
+		picked = append(picked, p)
+	}
 	for _, p := range picked {
 		g.gossipWith(now, p, !regular, out)
 	}
@@ -225,6 +228,7 @@ func (g *Gossip) gossipWith(now core.Now, p *roster.Peer, extra bool, out *core.
 		state.Decisions = g.topology.Decisions
 	}
 	x.requestedAt = now.Mono
+	g.health.Asked(now, p.Health)
 	g.Request(now, &p.Record, state, out)
 }
 

@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
 
@@ -65,6 +67,23 @@ func TestLayoutsAndDecisionsAreSentOnce(t *testing.T) {
 			if g.WentAstray(&e, e.To) || !g.WentAstray(&e, "d") {
 				t.Errorf("the ID of the request does not name %s", e.To)
 			}
+		}
+	}
+}
+
+func TestEachRoundIncludesTheSentinelMaster(t *testing.T) {
+	for _, isUsed := range []bool{false, true} {
+		g, n, _ := start(t)
+		for i, peer := range []id.Node{"d", "e", "f", "g", "h"} {
+			n.Hear(core.Now{}, peer, func(m *core.Member) { m.Redis = core.RedisOffer{Claim: uint64(i), SentinelUsed: isUsed} })
+		}
+		nextRound(g) // the extra round for the new members
+		always := true
+		for range 20 {
+			always = always && slices.ContainsFunc(nextRound(g), func(e core.Envelope) bool { return e.To == "h" })
+		}
+		if always != isUsed {
+			t.Errorf("Sentinel is used: %v; each round includes its master: %v", isUsed, always)
 		}
 	}
 }

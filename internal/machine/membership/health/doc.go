@@ -34,6 +34,10 @@
 // A peer also counts as dead if it has announced its end, or if its program is too old for
 // the format on which the members have agreed.
 //
+// A peer is unresponsive, usually before it is suspected, if it refuses a connection or stays silent
+// for 2 s after a gossip request. Only Redis Sentinel acts on that, because a mistake there costs
+// just a reconnect.
+//
 // # Circuit breakers
 //
 // The results of the shards' calls open a peer's breaker. When it is half-open, a few gossip

@@ -32,6 +32,8 @@ func (h *Monitor) RefreshLatencies(now core.Now) {
 
 // RoundTrip notes the round trip of a gossip request, and the peer's wall clock in the answer.
 func (h *Monitor) RoundTrip(now core.Now, p *Peer, trip time.Duration, wall int64) {
+	// Heartbeats and the shards' reports arrive late, so they could be from before the connection has failed.
+	h.setRefuses(p, false)
 	if p.link.add(trip) {
 		h.Revision++
 	}

@@ -42,8 +42,8 @@ type Monitor struct {
 	StatusDue    time.Duration // when the status of a peer may change
 	BreakersDue  time.Duration // when a breaker may change its state
 	// Revision counts the changes of all that the shards see: statuses, breakers, response times,
-	// formats and the clock. FirstAnswers counts the first answers of the peers' processes.
-	Revision, FirstAnswers uint64
+	// formats and the clock. Contacts counts the changes of Reached and Unresponsive in core.MemberStatus.
+	Revision, Contacts uint64
 
 	cfg      Config
 	detector detector
@@ -77,6 +77,7 @@ type Peer struct {
 	announced bool         // it is dead because it has said that it stops
 	latencies latencies
 	link      link
+	contact   contact
 
 	// clockOrigin is the time of the peer's wall clock at which this node's Mono was 0.
 	clockOrigin time.Duration
@@ -140,6 +141,7 @@ func (h *Monitor) Replaced(now core.Now, p *Peer, old *core.Member) {
 		h.resetBreaker(p)
 	}
 	if restarted || p.record.Addr != old.Addr {
+		h.setRefuses(p, false)
 		h.reached = append(h.reached, p.record.Addr)
 	}
 	h.Heartbeat(now, p)
@@ -148,6 +150,7 @@ func (h *Monitor) Replaced(now core.Now, p *Peer, old *core.Member) {
 // Heartbeat notes a new heartbeat of a peer.
 func (h *Monitor) Heartbeat(now core.Now, p *Peer) {
 	p.LastHeard, p.EverHeard = now.Mono, true
+	h.endSilence(p)
 	h.detector.heartbeat(now.Mono, &p.signs)
 	h.updateStatus(now, p)
 }
@@ -160,9 +163,10 @@ func (h *Monitor) Report(now core.Now, p *Peer, r core.PeerReport) {
 	if r.OK > 0 {
 		p.LastHeard, p.EverHeard = now.Mono, true
 		if p.LastAnswer == 0 {
-			h.FirstAnswers++
+			h.Contacts++
 		}
 		p.LastAnswer, h.lastAnswer = now.Mono, now.Mono
+		h.endSilence(p)
 		p.signs.answered(now.Mono)
 	}
 	if r.Failed > 0 && now.Mono >= h.ignoreFailuresUntil {
@@ -195,6 +199,7 @@ func (h *Monitor) Advance(now core.Now, out *core.Out) {
 
 func (h *Monitor) updateStatus(now core.Now, p *Peer) {
 	h.updateOlder(p)
+	h.checkAnswer(now, p)
 	if p.record.Stopped || p.record.DiskHangs || p.Older {
 		h.setStatus(p, core.Dead) // it has said so, or is refused, and need not be waited for
 		return
@@ -234,6 +239,7 @@ func (h *Monitor) Stalled(now core.Now, late time.Duration) bool {
 	for _, p := range h.peers {
 		p.signs.lastSeen += late
 		p.signs.gapStart += late
+		p.contact.answerDue = 0
 		p.signs.failures, p.clockKnown = 0, false
 	}
 	h.compared, h.StatusDue = false, now.Mono
@@ -281,7 +287,7 @@ func (p *Peer) View() core.Peer {
 // MemberStatus returns what people see of a peer.
 func (p *Peer) MemberStatus() core.MemberStatus {
 	return core.MemberStatus{
-		Member: *p.record, Status: p.Status, Reached: p.LastAnswer > 0, Older: p.Older,
+		Member: *p.record, Status: p.Status, Reached: p.LastAnswer > 0, Older: p.Older, Unresponsive: p.contact.refuses || p.contact.silent,
 		Circuit: p.Circuit(), Changes: core.CircuitChanges(p.breaker.Changes()), P95: p.latencies.p95, P99: p.latencies.p99,
 	}
 }

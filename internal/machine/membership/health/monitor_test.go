@@ -59,3 +59,37 @@ func TestOwnStallIsNoSilence(t *testing.T) {
 		t.Errorf("the peer is %v, with the changes %+v", p.Status, out.Statuses)
 	}
 }
+
+func TestWhenAPeerIsUnresponsive(t *testing.T) {
+	h, p, now := monitored()
+	wait := func(d time.Duration) func() { return func() { now.Mono += d } }
+	ask := func() { h.Asked(now, p) }
+	for _, step := range []struct {
+		name  string
+		event func()
+		want  bool
+	}{
+		{"request", ask, false},
+		{"short stall", wait(1900 * time.Millisecond), false},
+		{"second request", ask, false},
+		{"overdue answer", wait(100 * time.Millisecond), true},
+		{"heartbeat", func() { h.Heartbeat(now, p) }, false},
+		{"silence without a request", wait(3 * time.Second), false},
+		{"third request", ask, false},
+		{"own stall", func() { wait(time.Minute)(); h.Stalled(now, time.Minute) }, false},
+		{"other address refuses", func() { h.ConnectFailed("c:1") }, false},
+		{"refusal", func() { h.ConnectFailed("b:1") }, true},
+		{"late heartbeat", func() { h.Heartbeat(now, p) }, true},
+		{"answer", func() { h.RoundTrip(now, p, time.Millisecond, 1) }, false},
+		{"second refusal", func() { h.ConnectFailed("b:1") }, true},
+		{"restart", func() { h.Replaced(now, p, &core.Member{Addr: "b:1", Start: 7}) }, false},
+	} {
+		was, contacts := p.MemberStatus().Unresponsive, h.Contacts
+		step.event()
+		h.Advance(now, new(core.Out))
+		got := p.MemberStatus()
+		if got.Unresponsive != step.want || got.Status != core.Alive || (h.Contacts > contacts) != (was != step.want) {
+			t.Errorf("%s: the peer is %v, unresponsive: %v, with %d changes", step.name, got.Status, got.Unresponsive, h.Contacts-contacts)
+		}
+	}
+}

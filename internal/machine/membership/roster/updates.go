@@ -16,7 +16,7 @@ const (
 	// recordBytes is the maximum encoded size of a record without its strings.
 	recordBytes = 235
 	// offerBytes is the same for its core.RedisOffer, if it has one.
-	offerBytes = 14
+	offerBytes = 33
 
 	// minUpdateSends is how often a node sends a new record in the smallest cluster. See
 	// updateSends.
@@ -51,7 +51,7 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 func recordSize(rec *core.Member) int {
 	size := recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
 	if rec.Redis != (core.RedisOffer{}) {
-		size += offerBytes + len(rec.Redis.Addr)
+		size += offerBytes + len(rec.Redis.Addr) + len(rec.Redis.SentinelAddr)
 	}
 	return size
 }

@@ -545,11 +545,18 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
 		Fill:        progress,
 		Compared:    in.Compared,
-		Redis:       core.RedisOffer{Addr: in.RedisAddr, Readiness: core.Readiness(in.RedisReadiness), SentinelUsed: in.SentinelUsed},
+		Redis:       offerOf(in),
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
 	}, cmp.Or(stateErr, stampErr, fillErr)
+}
+
+func offerOf(in *dynamov1.Member) core.RedisOffer {
+	return core.RedisOffer{
+		Addr: in.RedisAddr, Readiness: core.Readiness(in.RedisReadiness), SentinelUsed: in.SentinelUsed,
+		SentinelAddr: in.SentinelAddr, Claim: in.SentinelClaim, Recovering: in.RedisRecovering,
+	}
 }
 
 // fillOf decodes the progress of a new disk. in may be nil.
@@ -567,6 +574,7 @@ func checkMember(in *dynamov1.Member) error {
 	err := cmp.Or(
 		checkText("address", in.Addr, 1, MaxAddrBytes),
 		checkText("address for Redis", in.RedisAddr, 0, MaxAddrBytes),
+		checkText("address for Sentinel", in.SentinelAddr, 0, MaxAddrBytes),
 		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
 		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
 		checkText("site", in.Site, 0, ring.MaxZoneBytes))

@@ -358,6 +358,10 @@ func member(m *core.Member) *dynamov1.Member {
 		RedisAddr:      m.Redis.Addr,
 		RedisReadiness: uint32(m.Redis.Readiness),
 		SentinelUsed:   m.Redis.SentinelUsed,
+
+		SentinelAddr:    m.Redis.SentinelAddr,
+		SentinelClaim:   m.Redis.Claim,
+		RedisRecovering: m.Redis.Recovering,
 	}
 }
 

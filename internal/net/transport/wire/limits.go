@@ -180,7 +180,7 @@ func stateSize(s core.GossipState) int {
 		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.HomeID)
 		size += fieldBytes + len(m.Fill.WaitsFor)
 		if m.Redis != (core.RedisOffer{}) {
-			size += fieldBytes + len(m.Redis.Addr) + 2*varintBytes
+			size += 2*fieldBytes + len(m.Redis.Addr) + len(m.Redis.SentinelAddr) + 4*varintBytes
 		}
 	}
 	for _, l := range s.Layouts.Live {
