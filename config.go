@@ -158,6 +158,11 @@ type Config struct {
 	// Host:port at which clients of Redis Sentinel reach this node; if empty, redis-listen, or
 	// else the advertised address.
 	RedisAdvertiseAddr string
+	// Additional host:port that answers only as Redis Sentinel, such as :26379;
+	// StackExchange.Redis and redis-rs need it.
+	SentinelAddr string
+	// Further master names that mean the same as mymaster, for programs with a fixed name.
+	SentinelAliases []string
 	// Whether database 0 of Redis accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).
@@ -483,6 +488,7 @@ func (c *Config) clone() *Config {
 	out.Seeds = trimmed(c.Seeds)
 	out.CORSOrigins = slices.Clone(c.CORSOrigins)
 	out.AllowedHosts = trimmed(c.AllowedHosts)
+	out.SentinelAliases = trimmed(c.SentinelAliases)
 	out.Metrics.Buckets = slices.Clone(c.Metrics.Buckets)
 	return &out
 }

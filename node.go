@@ -210,6 +210,9 @@ func (n *Node) Status() Status {
 	for _, w := range n.service.RedisOrderWaits() {
 		out.RedisOrderWaits = append(out.RedisOrderWaits, RedisOrderWait(w))
 	}
+	for _, s := range n.service.SentinelSwitches() {
+		out.SentinelSwitches = append(out.SentinelSwitches, SentinelSwitch(s))
+	}
 	return out
 }
 
@@ -242,6 +245,8 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	o := wholenode.Options{
 		Addr: listenAddr, MonitorAddr: c.MonitorAddr, RedisAddr: c.RedisAddr, Advertise: c.AdvertiseAddr, Seeds: c.Seeds, Users: c.Users,
 		RedisAdvertise: c.RedisAdvertiseAddr,
+		SentinelAddr:   c.SentinelAddr,
+		MasterAliases:  c.SentinelAliases,
 		Storage:        c.storageOptions(self),
 		Tracing:        tracing.Options{Endpoint: c.Tracing.Endpoint, SampleRatio: c.Tracing.SampleRatio},
 		Limits:         rules.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,

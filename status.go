@@ -68,6 +68,16 @@ type Status struct {
 	// RedisOrderWaits has the databases of Redis in which most commands at this node have waited for the order of their
 	// connection, during a minute of the last hour. See Config.RedisUnordered.
 	RedisOrderWaits []RedisOrderWait
+	// SentinelSwitches has the last ten moves of master names that this node has announced to Redis clients, the latest first.
+	SentinelSwitches []SentinelSwitch
+}
+
+// SentinelSwitch says that a master name of Redis Sentinel has moved to another node.
+type SentinelSwitch struct {
+	Name string    // the master name
+	From string    // the node that had the name
+	To   string    // the node that got it
+	At   time.Time // when this node announced the switch
 }
 
 // RedisOrderWait describes up to a minute in which most commands for a database of Redis have waited, because their

@@ -52,6 +52,7 @@ func (c *Config) Validate() error {
 	if c.AdvertiseAddr != "" {
 		f.address("AdvertiseAddr", c.AdvertiseAddr, true)
 	}
+	c.checkSentinel(&f)
 	c.checkOrigins(&f)
 	c.checkHosts(&f)
 	c.checkBuckets(&f)
@@ -124,6 +125,17 @@ func (c *Config) checkOrigins(f *faults) {
 			!strings.HasSuffix(origin, ":") && !slices.Contains([]string{"http:80", "https:443"}, u.Scheme+":"+u.Port()),
 			"CORSOrigins has %q; an origin must be like https://shop.example or http://localhost:3000: "+
 				"in lower-case ASCII, and without a path, a wildcard or the default port", origin)
+	}
+}
+
+// checkSentinel checks the Sentinel port, and that the aliases fit into Sentinel's events and into INFO.
+func (c *Config) checkSentinel(f *faults) {
+	if c.SentinelAddr != "" {
+		f.listener("SentinelAddr", c.SentinelAddr)
+	}
+	name := regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
+	for _, alias := range trimmed(c.SentinelAliases) {
+		f.check(name.MatchString(alias), "SentinelAliases has %q; a master name must have 1 to 128 letters, digits, dots, hyphens or underscores", alias)
 	}
 }
 

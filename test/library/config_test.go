@@ -86,6 +86,8 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"AdvertiseAddr", func(c *dynamo.Config) { c.AdvertiseAddr = strings.Repeat("h", 254) + ":7171" }, []string{"254 bytes", "at most 253"}},
 		{"Expect", func(c *dynamo.Config) { c.Expect = 1 }, []string{"Expect is 1", "between 2 and 1024"}},
 		{"RedisAddr", func(c *dynamo.Config) { c.RedisAddr = "6379" }, []string{`"6379"`, "host:port"}},
+		{"SentinelAddr", func(c *dynamo.Config) { c.SentinelAddr = "26379" }, []string{`"26379"`, "host:port"}},
+		{"SentinelAliases", func(c *dynamo.Config) { c.SentinelAliases = []string{"my cache"} }, []string{`"my cache"`, "letters"}},
 		{"RedisAdvertiseAddr", func(c *dynamo.Config) { c.RedisAdvertiseAddr = ":6379" }, []string{`":6379"`, "the host must be"}},
 		{"MonitorAddr", func(c *dynamo.Config) { c.MonitorAddr = "9090" }, []string{`"9090"`, "host:port"}},
 		{"MonitorAddr", func(c *dynamo.Config) { c.MonitorAddr = ":http" }, []string{`":http"`, "between 0 and 65535"}},

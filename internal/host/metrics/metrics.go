@@ -44,6 +44,8 @@ type Reading struct {
 	TLS nodestatus.TLS
 	// ClientCertificates has the certificates of clients, in the order of their expiry.
 	ClientCertificates []nodestatus.ClientCertificate
+	// SentinelSwitches counts the moves of master names.
+	SentinelSwitches uint64
 	// RedisRefusals has the refused commands of Redis, and Channels the figures of publish and subscribe.
 	RedisRefusals []nodestatus.RedisRefusal
 	Channels      pubsub.Stats

@@ -15,6 +15,7 @@ func redisFamilies(r *Reading) []family {
 					emit(float64(one.Count), one.Command, one.Reason, one.Helps)
 				}
 			}),
+		counter("redis_sentinel_switches_total", r.SentinelSwitches, "Moves of a master name to another node that this node has announced. It counts once a client has used Sentinel."),
 		gauge("redis_subscribers", c.Subscribers, "Connections that have subscribed to channels or patterns at this node."),
 		counter("redis_published_total", c.Published, "Messages that clients of Redis have published at this node."),
 		countersBy("redis_subscribers_closed_total", "Subscribers that were closed because they had too many unread messages (slow), or because messages of another node were lost (lost).",

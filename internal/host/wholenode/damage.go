@@ -31,7 +31,7 @@ func (r *reopens) allow(now time.Time, reason error) error {
 }
 
 // startPartsDespiteDamage is startParts, which it repeats if the start itself finds damage. The caller must hold s.mu.
-func (s *Service) startPartsDespiteDamage(addr, forRedis string, seeds []string) (*Parts, error) {
+func (s *Service) startPartsDespiteDamage(addr string, forRedis redisAddrs, seeds []string) (*Parts, error) {
 	for {
 		p, err := s.startParts(addr, forRedis, seeds)
 		if !errors.Is(err, storage.ErrReopen) {

@@ -46,6 +46,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		ClientCertificates: s.ClientCertificates(),
 		RedisRefusals:      p.redis.Refusals(),
 		Channels:           p.redis.ChannelStats(),
+		SentinelSwitches:   p.redis.SentinelSwitchCount(),
 	}, true
 }
 
@@ -61,6 +62,14 @@ func (s *Service) RedisRefusals() []nodestatus.RedisRefusal {
 func (s *Service) RedisOrderWaits() []nodestatus.RedisOrderWait {
 	if p := s.parts.Load(); p != nil {
 		return p.redis.OrderWaits()
+	}
+	return nil
+}
+
+// SentinelSwitches returns the latest moves of master names.
+func (s *Service) SentinelSwitches() []nodestatus.SentinelSwitch {
+	if p := s.parts.Load(); p != nil {
+		return p.redis.SentinelSwitches()
 	}
 	return nil
 }

@@ -46,9 +46,11 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
-	RedisAdvertise  string  // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
-	LocalConditions bool    // see redis.Options
-	RedisUnordered  []uint8 // see redis.Options.Unordered
+	RedisAdvertise  string   // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
+	SentinelAddr    string   // host:port of the Sentinel port; empty: none
+	MasterAliases   []string // further names for the node of mymaster
+	LocalConditions bool     // see redis.Options
+	RedisUnordered  []uint8  // see redis.Options.Unordered
 
 	MeasureSpace bool            // refuse writes if the storage is full
 	Buckets      []time.Duration // bounds of histograms; without them there are no metrics

@@ -55,7 +55,7 @@ type Parts struct {
 
 	addr     string             // host:port at which others reach the node
 	bound    string             // host:port on which the node listens
-	forRedis string             // the same of the additional address for clients of Redis; empty: none
+	forRedis redisAddrs         // the same of the additional ports for Redis clients
 	start    uint64             // names this start
 	delay    time.Duration      // for which stop still answers clients
 	kept     *storage.Kept      // the tables that were kept at the start; nil: none
@@ -77,7 +77,7 @@ type Parts struct {
 }
 
 // startParts starts a node that listens on addr. If it fails, nothing keeps running.
-func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, error) {
+func (s *Service) startParts(addr string, forRedis redisAddrs, seeds []string) (*Parts, error) {
 	listener, err := s.listen(addr)
 	if err != nil {
 		return nil, err
@@ -87,21 +87,12 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 		start: random(), delay: s.options.StopDelay,
 		leaving: make(chan struct{}), replaced: make(chan struct{}), failed: make(chan error, 1),
 	}
-	var redisListener net.Listener
-	if forRedis != "" {
-		if redisListener, err = s.listen(forRedis); err != nil {
-			return nil, errors.Join(fmt.Errorf("the address for clients of Redis: %w", err), listener.Close())
-		}
-		p.forRedis = redisListener.Addr().String()
-	}
-	if err := s.open(p, seeds); err != nil {
-		err = errors.Join(err, listener.Close())
-		if redisListener != nil {
-			err = errors.Join(err, redisListener.Close())
-		}
-		return nil, err
+	redisPorts, err := s.openWithRedisPorts(p, forRedis, seeds)
+	if err != nil {
+		return nil, errors.Join(err, listener.Close())
 	}
 	s.checkCertificate(p.addr)
+	s.checkAnnouncedHosts(p.announced(&s.options))
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
 	if s.options.Console {
@@ -110,11 +101,7 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	p.Top = top.NewRecorder(s.id, p.Runtime)
 	p.routines.Go(func() { p.Top.Run(ctx) })
 	s.serve(p, listener)
-	if redisListener != nil {
-		only := p.Mux.Add(s.withTLS(redisListener))
-		p.run("Redis on an address of its own", func() error { return p.redis.Serve(only) })
-		s.logger.Info("clients of Redis are served", "addr", p.forRedis)
-	}
+	s.serveRedisPorts(p, redisPorts)
 	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
 	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
 	p.routines.Go(func() { s.watchAside(ctx) })
@@ -230,7 +217,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Backend: p.Runtime, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
-		Sentinel: redis.SentinelOptions{Gossip: p.Runtime, Addr: p.addrForSentinel(o), Policy: s.Policy(), TLS: s.TLS},
+		Sentinel: s.sentinelOptions(p),
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -243,7 +230,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
-		RedisRefusals: p.redis.Refusals, RedisOrderWaits: p.redis.OrderWaits,
+		RedisRefusals: p.redis.Refusals, RedisOrderWaits: p.redis.OrderWaits, SentinelSwitches: p.redis.SentinelSwitches,
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
@@ -374,20 +361,6 @@ func reachableAddr(advertise, addr string, listener net.Addr) string {
 	if tcp, ok := listener.(*net.TCPAddr); ok && port == "0" {
 		port = fmt.Sprint(tcp.Port)
 	}
-	return net.JoinHostPort(host, port)
-}
-
-// addrForSentinel returns the address at which clients of Redis reach the node, or "" if that is its main address.
-func (p *Parts) addrForSentinel(o *Options) string {
-	if o.RedisAdvertise != "" || p.forRedis == "" {
-		return o.RedisAdvertise
-	}
-	// All three addresses were checked.
-	host, _, _ := net.SplitHostPort(o.RedisAddr)
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host, _, _ = net.SplitHostPort(p.addr)
-	}
-	_, port, _ := net.SplitHostPort(p.forRedis)
 	return net.JoinHostPort(host, port)
 }
 

@@ -100,7 +100,7 @@ func (s *Service) Start() error {
 		s.users.Close()
 		return err
 	}
-	p, err := s.startPartsDespiteDamage(s.options.Addr, s.options.RedisAddr, s.options.Seeds)
+	p, err := s.startPartsDespiteDamage(s.options.Addr, redisAddrs{data: s.options.RedisAddr, sentinel: s.options.SentinelAddr}, s.options.Seeds)
 	if err != nil {
 		s.users.Close()
 		return errors.Join(err, m.stop())

@@ -49,6 +49,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n.addRemoval(st, now)
 	n.addRedisRefusals(st.RedisRefusals, now)
 	n.addRedisOrderWaits(st.RedisOrderWaits)
+	n.addSentinelSwitches(st.SentinelSwitches, now)
 	n.addCertificate(&st.TLS, now)
 	n.addClientCertificates(st.ClientCertificates, now)
 	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)

@@ -73,6 +73,8 @@ type Status struct {
 	// RedisOrderWaits has the databases of Redis in which most commands have waited for the order of their connection, during
 	// a minute of the last hour: at this node, or with all=true at any node.
 	RedisOrderWaits []RedisOrderWait `json:"redis_order_waits,omitempty"`
+	// SentinelSwitches has the last ten moves of master names that this node has announced to Redis clients, the latest first.
+	SentinelSwitches []SentinelSwitch `json:"sentinel_switches,omitempty"`
 	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys, client certificates and refusals are missing.
 	Unanswered []string `json:"unanswered,omitempty"`
 }

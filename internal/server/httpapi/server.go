@@ -73,6 +73,8 @@ type Options struct {
 	RedisRefusals func() []nodestatus.RedisRefusal
 	// RedisOrderWaits returns the databases of Redis whose commands mostly wait for their connection. It may be nil.
 	RedisOrderWaits func() []nodestatus.RedisOrderWait
+	// SentinelSwitches returns the latest moves of master names. It may be nil.
+	SentinelSwitches func() []nodestatus.SentinelSwitch
 	// ClientCertificates returns the certificates of clients that expire first. It may be nil.
 	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
@@ -122,6 +124,9 @@ type Server struct {
 func New(o Options) *Server {
 	if o.RedisRefusals == nil {
 		o.RedisRefusals = func() []nodestatus.RedisRefusal { return nil }
+	}
+	if o.SentinelSwitches == nil {
+		o.SentinelSwitches = func() []nodestatus.SentinelSwitch { return nil }
 	}
 	if o.RedisOrderWaits == nil {
 		o.RedisOrderWaits = func() []nodestatus.RedisOrderWait { return nil }

@@ -37,6 +37,7 @@ func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out.ClientCertificates, out.SetAside = s.ClientCertificates(), s.SetAside()
 	out.RedisRefusals = s.RedisRefusals()
 	out.RedisOrderWaits = s.RedisOrderWaits()
+	out.SentinelSwitches = s.SentinelSwitches()
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	return out
 }

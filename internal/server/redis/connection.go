@@ -39,12 +39,13 @@ func connectionCommands() []command {
 	}
 }
 
-// ping answers only while the node serves keys, because load balancers and probes ask with it.
+// ping answers only while the node serves keys, because load balancers and probes ask with it. The Sentinel port
+// always answers, because such a node can still name others.
 func ping(c *call, args [][]byte) {
 	switch {
 	case len(args) > 2:
 		c.refuse(syntax.WrongArity("ping"))
-	case !c.session.server.Backend.Status().Serving:
+	case !c.session.atSentinelPort && !c.session.server.Backend.Status().Serving:
 		c.refuse(failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady)))
 	case c.session.onlyListens():
 		c.pingOfSubscriber(args)
@@ -208,6 +209,10 @@ func hello(c *call, args [][]byte) {
 	t.mu.Lock()
 	t.resp, c.resp = g.resp, g.resp
 	t.mu.Unlock()
+	role := "master"
+	if t.atSentinelPort {
+		role = "sentinel"
+	}
 	c.reply = func(_ *call, w *writer) {
 		w.mapping(7)
 		for _, pair := range [][2]string{{"server", "dynamo"}, {"version", redisVersion}} {
@@ -218,7 +223,7 @@ func hello(c *call, args [][]byte) {
 		w.integer(int64(g.resp))
 		w.text("id")
 		w.integer(t.id)
-		for _, pair := range [][2]string{{"mode", "standalone"}, {"role", "master"}} {
+		for _, pair := range [][2]string{{"mode", t.mode()}, {"role", role}} {
 			w.text(pair[0])
 			w.text(pair[1])
 		}

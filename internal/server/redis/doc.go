@@ -23,7 +23,7 @@
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH, also after the commit of a script or transaction
-//	sentinel.go    SENTINEL; package sentinel chooses the nodes
+//	sentinel.go    SENTINEL; package sentinel chooses the nodes, and sentinel_port.go serves --sentinel-listen
 //	failover.go    announces switches, and sends clients to other nodes
 //	unsupported.go counts refused commands, with the reasons of package refusal
 //	toolarge.go    counts those whose values are too large

@@ -19,6 +19,9 @@ func (t *session) execute(args [][]byte) error {
 	var memory [32]byte
 	c := &call{session: t, resp: t.resp, database: t.selected(), text: "OK"}
 	c.command = t.table()[string(syntax.Lower(args[0], &memory))]
+	if t.listed != nil && !syntax.Is(args[0], "sentinel") {
+		t.cancelListing()
+	}
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
 	line := t.check(c, args)
@@ -52,6 +55,9 @@ func (t *session) selected() uint8 {
 
 // table returns the commands of the selected database.
 func (t *session) table() map[string]*command {
+	if t.atSentinelPort {
+		return t.server.sentinelTable
+	}
 	return t.server.catalogue.tableOf(t.selected(), t.server.LocalConditions)
 }
 
@@ -59,6 +65,8 @@ func (t *session) table() map[string]*command {
 func (t *session) check(c *call, args [][]byte) string {
 	cmd := c.command
 	switch {
+	case cmd == nil && t.atSentinelPort:
+		return unknownCommand(args) + "(this is the Sentinel port, which has no keys)"
 	case cmd == nil:
 		return unknownCommand(args)
 	case !syntax.HasArity(args, cmd.arity):

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,9 @@ const (
 	// dismissEvery is the time from a switch away from this node until it closes its connections, and between two such rounds.
 	// Clients that listen for the switch leave by themselves meanwhile.
 	dismissEvery = 2 * time.Second
+
+	// maxSwitches limits the switches that the status lists.
+	maxSwitches = 10
 )
 
 // Gossip connects the answers of Sentinel with those of the other nodes.
@@ -30,10 +34,12 @@ type Gossip interface {
 
 // SentinelOptions has what a Server needs to answer as Redis Sentinel.
 type SentinelOptions struct {
-	Gossip Gossip                // nil: the server announces nothing by itself
-	Addr   string                // see core.RedisOffer
-	Policy nodestatus.Policy     // the node's quorums
-	TLS    func() nodestatus.TLS // the state of the node's certificate; may be nil
+	Gossip       Gossip                // nil: the server announces nothing by itself
+	Addr         string                // see core.RedisOffer
+	SentinelAddr string                // likewise
+	Aliases      []string              // see sentinel.Local
+	Policy       nodestatus.Policy     // the node's quorums
+	TLS          func() nodestatus.TLS // the state of the node's certificate; may be nil
 }
 
 // failover carries out what package sentinel decides. It is safe for concurrent use.
@@ -41,10 +47,15 @@ type failover struct {
 	server   *Server
 	asked    atomic.Bool // see sentinel.Local
 	stopping atomic.Bool
+	// lastFollower is the highest ID of a session that may belong to a Sentinel client. Such a client has asked some node before
+	// it has connected, and the question counts even after that node has restarted.
+	lastFollower atomic.Int64
 
-	mu      sync.Mutex // guards the fields below, and keeps announcements in order
-	tracker sentinel.Tracker
-	masters []sentinel.Master // of the latest directory that had any
+	mu          sync.Mutex // guards the fields below, and keeps announcements in order
+	tracker     sentinel.Tracker
+	wasUsed     bool                        // any directory has had InUse
+	switches    []nodestatus.SentinelSwitch // the latest first
+	switchCount uint64
 }
 
 // Announce sends the clients of Sentinel to other nodes, because this one will stop. It keeps serving.
@@ -67,10 +78,12 @@ func (f *failover) refresh() *sentinel.Directory {
 	s := f.server
 	status := s.Backend.Status()
 	d := f.tracker.Update(&status, sentinel.Local{
-		Addr:    s.Sentinel.Addr,
-		Policy:  s.Sentinel.Policy,
-		Refuses: f.stopping.Load() || f.lacksCertificate(),
-		Asked:   f.asked.Load(),
+		Addr:         s.Sentinel.Addr,
+		SentinelAddr: s.Sentinel.SentinelAddr,
+		Aliases:      s.Sentinel.Aliases,
+		Policy:       s.Sentinel.Policy,
+		Refuses:      f.stopping.Load() || f.lacksCertificate(),
+		Asked:        f.asked.Load(),
 	})
 	// An overloaded node can drop an offer, so it is repeated until the node's record has it.
 	self := status.Member(status.Self)
@@ -78,17 +91,40 @@ func (f *failover) refresh() *sentinel.Directory {
 	if isNews && s.Sentinel.Gossip != nil {
 		s.Sentinel.Gossip.OfferRedis(d.Offer)
 	}
-	// Without clients of Sentinel, the events would only surprise applications that subscribe to *.
-	if d.Offer.SentinelUsed {
-		for _, change := range d.SwitchesSince(f.masters) {
-			s.broker.Announce(change.Events()...)
-			s.Logger.Info("Sentinel names another node", "name", change.Name, "from", change.From.ID, "to", change.To.ID)
+	if d.InUse {
+		f.wasUsed = true
+		f.lastFollower.Store(s.lastID.Load())
+	}
+	// Without Sentinel clients, switches would only surprise operators, and applications that subscribe to *.
+	if f.wasUsed {
+		for _, change := range d.Switches {
+			f.announce(change)
 		}
 	}
-	if len(d.Masters) > 0 {
-		f.masters = d.Masters
-	}
 	return d
+}
+
+// announce reports a switch to subscribers and operators. The caller holds f.mu.
+func (f *failover) announce(change sentinel.Switch) {
+	f.server.broker.Announce(change.Events()...)
+	f.server.Logger.Warn("Sentinel names another node", "name", change.Name, "from", change.From.ID, "to", change.To.ID)
+	entry := nodestatus.SentinelSwitch{Name: change.Name, From: string(change.From.ID), To: string(change.To.ID), At: time.Now().UTC()}
+	f.switches = slices.Insert(f.switches[:min(len(f.switches), maxSwitches-1)], 0, entry)
+	f.switchCount++
+}
+
+// SentinelSwitches returns the latest switches that this node has announced, the latest first.
+func (s *Server) SentinelSwitches() []nodestatus.SentinelSwitch {
+	s.failover.mu.Lock()
+	defer s.failover.mu.Unlock()
+	return slices.Clone(s.failover.switches)
+}
+
+// SentinelSwitchCount returns the number of all switches that this node has announced.
+func (s *Server) SentinelSwitchCount() uint64 {
+	s.failover.mu.Lock()
+	defer s.failover.mu.Unlock()
+	return s.failover.switchCount
 }
 
 func (f *failover) lacksCertificate() bool {
@@ -106,7 +142,7 @@ func (f *failover) run(ctx context.Context) {
 		changed := f.server.Sentinel.Gossip.Changed()
 		d := f.refresh()
 		// A stopping node keeps its connections for the stop delay, and then Leave ends them.
-		sendsOn := d.Offer.SentinelUsed && d.SendsClientsOn() && !f.stopping.Load()
+		sendsOn := d.Redirects && f.lastFollower.Load() > 0 && !f.stopping.Load()
 		if rounds.isDue(time.Now(), sendsOn, d.Offer.Readiness) {
 			f.dismissClients()
 		}
@@ -155,7 +191,7 @@ func (r *dismissals) isDue(now time.Time, sendsOn bool, own core.Readiness) bool
 // dismissClients ends the connections for data. Clients such as redis-py listen for no events, and ask again only when they connect.
 func (f *failover) dismissClients() {
 	for _, t := range f.server.open.List() {
-		if t.usesSentinel.Load() {
+		if t.usesSentinel.Load() || t.id > f.lastFollower.Load() {
 			continue
 		}
 		t.mu.Lock()

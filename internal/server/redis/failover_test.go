@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,6 +90,7 @@ func TestWhenConnectionsAreClosed(t *testing.T) {
 	}{
 		"cut off":                    {"add", core.ClockRight, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{true, true}},
 		"cut off, Sentinel not used": {"add", core.ClockRight, []string{"PING"}, [2]bool{false, false}},
+		"cut off, redis-py":          {"add", core.ClockRight, []string{"SENTINEL", "MASTERS"}, [2]bool{true, true}},
 		"wrong clock":                {"aaa", core.ClockWrong, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{true, false}},
 		"dead peer":                  {"ada", core.ClockRight, []string{"SENTINEL", "REPLICAS", "n1"}, [2]bool{false, false}},
 	} {
@@ -108,6 +110,37 @@ func TestWhenConnectionsAreClosed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlainClientsMayListTheMasters(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+		plain := connect()
+		plain("SENTINEL", "MASTERS")
+		plain("ECHO", "connected")
+		c.stage(t, "add", core.ClockRight)
+		time.Sleep(3 * dismissEvery)
+		if c.offer.Load().SentinelUsed || plain("PING") != "+PONG" {
+			t.Error("the question counts as a use of Sentinel")
+		}
+	})
+}
+
+func TestQuestionAtARestartedPeerCountsOnlyForOlderConnections(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+		asked := c.Status()
+		asked.Members = slices.Clone(asked.Members)
+		asked.Members[1].Redis.SentinelUsed = true
+		c.status.Store(&asked)
+		older := connect()
+		time.Sleep(time.Second)
+		c.stage(t, "add", core.ClockRight)
+		time.Sleep(time.Second)
+		newer := connect()
+		time.Sleep(2 * dismissEvery)
+		if got := [2]string{older("PING"), newer("PING")}; got != [2]string{"", "+PONG"} {
+			t.Errorf("the older and the newer connection answer %q", got)
+		}
+	})
 }
 
 func TestEventsAmongOtherChannelsCountAsUseOfSentinel(t *testing.T) {

@@ -57,6 +57,8 @@ func role(c *call, _ [][]byte) {
 	}
 }
 
+type infoSection struct{ name, lines string }
+
 // info replies with sections, as Redis does. Each line is true of this node, and the number of keys of the cluster.
 func info(c *call, args [][]byte) {
 	s := c.session.server
@@ -75,9 +77,9 @@ func info(c *call, args [][]byte) {
 	if wanted("Keyspace") {
 		keyspace = s.describeKeys(&st)
 	}
-	sections := []struct{ name, lines string }{
-		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:standalone\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
-			redisVersion, s.Version, os.Getpid(), uptime, uptime/(24*3600))},
+	sections := []infoSection{
+		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:%s\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
+			redisVersion, s.Version, c.session.mode(), os.Getpid(), uptime, uptime/(24*3600))},
 		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.List()))},
 		{"Memory", s.describeMemory()},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
@@ -86,6 +88,9 @@ func info(c *call, args [][]byte) {
 		{"Cluster", "cluster_enabled:0\n"},
 		{"Keyspace", keyspace},
 		{"Dynamo", fmt.Sprintf("node:%s\nmembers:%d\nreachable_members:%d\nreplicas:%d\n", st.Self, countMembers(&st), st.Reachable, st.Replicas)},
+	}
+	if c.session.atSentinelPort {
+		sections = s.infoOfSentinel(sections)
 	}
 	var text strings.Builder
 	for _, section := range sections {

@@ -2,7 +2,6 @@ package redis_test
 
 import (
 	"log/slog"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -33,13 +32,7 @@ func startListening(t *testing.T, change func(*dynamo.Config)) (*dynamo.Node, st
 			change(c)
 		}
 	})
-	log.mu.Lock()
-	defer log.mu.Unlock()
-	found := regexp.MustCompile(`msg="clients of Redis are served" .*addr=(\S+)`).FindStringSubmatch(log.text.String())
-	if found == nil {
-		t.Fatalf("the log does not name the address: %s", log.text.String())
-	}
-	return n, found[1]
+	return n, log.find(t, `msg="clients of Redis are served" .*addr=(\S+)`)
 }
 
 // On an address of their own, clients may also send lines of text.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -15,10 +16,13 @@ import (
 // sentinelClientName is the name with which a client says that a connection is only for Sentinel.
 const sentinelClientName = "sentinel"
 
+// idleAfterListing is how long a connection must be idle after SENTINEL MASTERS until it counts as that of a Sentinel client.
+const idleAfterListing = time.Second
+
 // nodeReplyBytes is about the most that the description of one node has.
 const nodeReplyBytes = 512
 
-const errNoSuchMaster = "ERR No such master with that name; use " + sentinel.DefaultName + ", or the ID of a node in this datacentre"
+const errNoSuchMaster = "ERR No such master with that name; use " + sentinel.DefaultName + ", a name of --sentinel-aliases, or the ID of a node in this datacentre"
 
 func sentinelCommands() []command {
 	return []command{
@@ -38,7 +42,11 @@ func askSentinel(c *call, args [][]byte) {
 		c.fail(syntax.WrongArity("sentinel|" + question))
 		return
 	}
-	c.session.noteSentinelClient()
+	if question == "masters" && !c.session.atSentinelPort {
+		c.session.noteListing()
+	} else {
+		c.session.noteSentinelClient()
+	}
 	d := c.session.server.failover.refresh()
 	if question == "masters" {
 		c.replyWithNodes(len(d.Masters), func(w *writer, i int) { writeMaster(w, d, d.Masters[i]) })
@@ -51,24 +59,37 @@ func (c *call) answerAboutName(d *sentinel.Directory, question, name string) {
 	switch master, found := d.Master(name); {
 	case question == "get-master-addr-by-name" && found:
 		c.reply = func(_ *call, w *writer) { writeKeys(w, [][]byte{[]byte(master.Host), []byte(master.Port)}) }
+	case question == "get-master-addr-by-name" && len(d.Masters) == 0:
+		// Only a closed connection makes all clients ask the next sentinel. Predis gives up after nil, and redis-rb 4 after an error.
+		c.silent = true
+		c.session.ends = errQuit
 	case question == "get-master-addr-by-name":
 		c.reply = func(_ *call, w *writer) { w.reply(onekey.Reply{Kind: onekey.KindNullArray}) }
 	case len(d.Masters) == 0:
-		c.fail("LOADING this node knows no node that serves; ask another one")
+		c.fail("IDONTKNOW this node knows no node that serves; ask another one")
 	case !found:
 		c.fail(errNoSuchMaster)
 	case question == "master":
 		c.reply = func(_ *call, w *writer) { writeMaster(w, d, master) }
 	case question == "sentinels":
-		c.replyWithNodes(len(d.Sentinels), func(w *writer, i int) { writeSentinel(w, d, d.Sentinels[i]) })
+		peers := d.Sentinels
+		if c.session.atSentinelPort {
+			peers = d.SentinelPorts // the client may check that these call themselves sentinels too
+		}
+		c.replyWithNodes(len(peers), func(w *writer, i int) { writeSentinel(w, d, peers[i]) })
 	default: // every node takes writes, so none is a replica in the sense of Redis
 		c.reply = func(_ *call, w *writer) { w.array(0) }
 	}
 }
 
+// reserveNodes reserves the memory for descriptions of nodes. If it returns false, the call has failed.
+func (c *call) reserveNodes(count int) bool {
+	return c.reserve(core.OpGet, int64(count)*nodeReplyBytes)
+}
+
 // replyWithNodes replies with a list of descriptions.
 func (c *call) replyWithNodes(count int, write func(w *writer, i int)) {
-	if !c.reserve(core.OpGet, int64(count)*nodeReplyBytes) {
+	if !c.reserveNodes(count) {
 		return
 	}
 	c.reply = func(_ *call, w *writer) {
@@ -113,6 +134,22 @@ func writeNode(w *writer, d *sentinel.Directory, name string, n sentinel.Node, f
 func (t *session) noteSentinelClient() {
 	t.usesSentinel.Store(true)
 	t.server.failover.noteClient()
+}
+
+// noteListing handles SENTINEL MASTERS. redis-py asks nothing else, and keeps the connection for its next question. Plain clients
+// and tools ask to learn the kind of server, and then send other commands or disconnect.
+func (t *session) noteListing() {
+	if t.listed == nil {
+		t.listed = time.AfterFunc(idleAfterListing, t.noteSentinelClient)
+	}
+}
+
+// cancelListing undoes noteListing, unless the connection has already been idle for long enough.
+func (t *session) cancelListing() {
+	if t.listed != nil {
+		t.listed.Stop()
+		t.listed = nil
+	}
 }
 
 // IsForEvents implements pubsub.Subscriber. Every user may have such a subscription.

@@ -76,6 +76,9 @@ type Server struct {
 	flushes   [core.MaxDatabase + 1]flushQueue // by database
 	previous  atomic.Bool                      // returnsPrevious is true, and stays so
 
+	sentinelConns *frame.Server       // of the Sentinel port
+	sentinelTable map[string]*command // its commands
+
 	stop       context.CancelFunc // ends watchRights and failover.run, and closes stopped
 	stopped    <-chan struct{}    // ends the pauses of commands that try again
 	background sync.WaitGroup     // watchRights, failover.run, and the goroutines that close connections
@@ -91,6 +94,8 @@ func New(o Options) *Server {
 	s.scripts = script.NewEngine(s.catalogue.specs)
 	s.batches = batch.New(batch.Options{Do: s.do, Stopped: s.stopped, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
 	s.conns = frame.NewAsyncServer(s.serve)
+	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
+	s.sentinelTable = newSentinelTable()
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	s.failover = &failover{server: s}
 	if o.Sentinel.Gossip != nil {
@@ -116,6 +121,7 @@ func (s *Server) Leave() {
 func (s *Server) Close() {
 	s.stop()
 	s.conns.Close()
+	s.sentinelConns.Close()
 	s.batches.Wait()
 	s.broker.Close()
 	s.background.Wait()

@@ -36,9 +36,11 @@ type session struct {
 	held   atomic.Int64   // bytes reserved for all calls
 	lists  sync.WaitGroup // goroutines that list keys
 
+	atSentinelPort bool // see Server.ServeSentinel
+
 	rights        atomic.Pointer[subscriberRights] // set before the first subscription
 	usesSentinel  atomic.Bool                      // the client has asked Sentinel here, or has subscribed to its events
-	namedSentinel atomic.Bool                      // the connection had sentinelClientName at the first of its present subscriptions
+	namedSentinel atomic.Bool                      // the connection is atSentinelPort, or had sentinelClientName at the first of its present subscriptions
 
 	input
 
@@ -79,6 +81,7 @@ type input struct {
 	jobs    []*batch.Job // for guarded keys, until the goroutine waits or the connection rests
 	hurried bool         // the connection has a read deadline, because a large command is arriving
 	silence silence
+	listed  *time.Timer // see noteListing; nil unless the latest commands were SENTINEL
 	// delayed is true if a call since the last endBatch has waited for other keys. The calls behind it have then waited too.
 	delayed  bool
 	keyOrder *keyOrder // nil until the first job for a database of Options.Unordered
@@ -92,8 +95,12 @@ type input struct {
 }
 
 // serve serves the commands of one connection, and calls ended at its end. It may return before that.
-func (s *Server) serve(conn net.Conn, ended func()) {
+func (s *Server) serve(conn net.Conn, ended func()) { s.serveAt(false, conn, ended) }
+
+func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
 	t := &session{server: s, ended: ended, conn: frame.NewUnframed(conn), input: input{resp: 2}, id: s.lastID.Add(1), began: time.Now(), window: maxRunning}
+	t.atSentinelPort = sentinelPort
+	t.usesSentinel.Store(sentinelPort)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.progress = sync.NewCond(&t.mu)
 	t.conn.Writes = watchdog.New(rules.StallInterval, t.noticeStall)
@@ -333,6 +340,7 @@ func (t *session) end() {
 	defer t.ended()
 	t.polled.End()
 	t.endTransaction()
+	t.cancelListing()
 	t.server.open.Remove(t)
 	_ = t.conn.Close()
 	t.cancel()

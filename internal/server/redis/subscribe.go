@@ -90,7 +90,7 @@ func (t *session) beginSubscriptions() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// A later name must not count. It would widen a subscription whose rights were never checked.
-	t.namedSentinel.Store(t.name == sentinelClientName)
+	t.namedSentinel.Store(t.atSentinelPort || t.name == sentinelClientName)
 }
 
 // mayReceiveMessages reports whether the client's rights and the node's state allow some subscriptions. If not, the call fails.

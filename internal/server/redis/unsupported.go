@@ -144,7 +144,7 @@ func (s *Server) Refusals() []nodestatus.RedisRefusal { return s.refusals.List()
 // raise the alert.
 func (c *call) countIfMissing(args [][]byte) {
 	switch t := c.session; {
-	case t.in.stranger:
+	case t.in.stranger, t.atSentinelPort:
 	case c.command == nil, c.command.flags&refused != 0:
 		name := lowerName(args[0])
 		c.countRefusal(name, t.server.catalogue.whyRefused(name, args))

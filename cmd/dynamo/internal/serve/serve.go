@@ -86,7 +86,8 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	if err := node.Start(); err != nil {
 		return cli.Exit(cli.ExitNode, err)
 	}
-	if missing := s.missingSecurity(); missing != "" && (!credentials.IsLoopback(s.listen) || s.config.RedisAddr != "" && !credentials.IsLoopback(s.config.RedisAddr)) {
+	isPublic := func(addr string) bool { return addr != "" && !credentials.IsLoopback(addr) }
+	if missing := s.missingSecurity(); missing != "" && (isPublic(s.listen) || isPublic(s.config.RedisAddr) || isPublic(s.config.SentinelAddr)) {
 		logger.Warn("other machines can reach this node, and "+missing+"; use it only in a network that you trust", "listen", s.listen)
 	}
 	err = s.runNode(cmd, node, debug)

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"cmp"
+	"net"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -10,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// DefaultName is the name that exists in each cluster. The other names are the IDs of nodes.
+// DefaultName is the name that exists in each cluster. The other names are its aliases, and the IDs of nodes.
 const DefaultName = "mymaster"
 
 // Node is a member as clients of Redis reach it.
@@ -18,6 +19,12 @@ type Node struct {
 	ID         id.Node
 	Host, Port string
 	Start      uint64 // see core.Member
+}
+
+// nodeAt returns a member with one of its addresses. ok is false if that is empty or malformed.
+func nodeAt(m *core.MemberStatus, addr string) (n Node, ok bool) {
+	host, port, err := net.SplitHostPort(addr)
+	return Node{ID: m.ID, Host: host, Port: port, Start: m.Start}, err == nil
 }
 
 // Master is a name with the node that its clients should use.
@@ -34,32 +41,30 @@ type Peer struct {
 
 // Directory has the answers of a node at one time. It is immutable.
 type Directory struct {
-	Masters     []Master        // sorted by name; none if no node serves
-	Sentinels   []Peer          // the other members of the datacentre that answer Sentinel
-	Offer       core.RedisOffer // of this node
-	Provisional bool            // the answers will change soon, unless the status does
-
-	self id.Node
+	Masters       []Master        // sorted by name; none if no node serves
+	Sentinels     []Peer          // the other members of the datacentre that answer Sentinel
+	SentinelPorts []Peer          // those of them that have a Sentinel port, with its address
+	Offer         core.RedisOffer // of this node
+	Provisional   bool            // the answers will change soon, unless the status does
+	Switches      []Switch        // since the latest directory that had masters
+	InUse         bool            // a client has used Sentinel at some member, since the start of that member
+	Redirects     bool            // other nodes can serve clients better than this one
 }
 
 // Master returns the entry of a name.
-func (d *Directory) Master(name string) (Master, bool) {
-	i, ok := slices.BinarySearchFunc(d.Masters, name, func(m Master, name string) int { return cmp.Compare(m.Name, name) })
+func (d *Directory) Master(name string) (Master, bool) { return masterIn(d.Masters, name) }
+
+func masterIn(masters []Master, name string) (Master, bool) {
+	i, ok := slices.BinarySearchFunc(masters, name, func(m Master, name string) int { return cmp.Compare(m.Name, name) })
 	if !ok {
 		return Master{}, false
 	}
-	return d.Masters[i], true
-}
-
-// SendsClientsOn reports whether even this node's own name stands for another node.
-func (d *Directory) SendsClientsOn() bool {
-	own, ok := d.Master(string(d.self))
-	return ok && own.ID != d.self
+	return masters[i], true
 }
 
 // namesIn returns the names of a datacentre, sorted.
-func namesIn(st *core.ClusterStatus, datacentre string) []string {
-	names := []string{DefaultName}
+func namesIn(st *core.ClusterStatus, datacentre string, aliases []string) []string {
+	names := append([]string{DefaultName}, aliases...)
 	for i := range st.Members {
 		if m := &st.Members[i]; m.Datacentre == datacentre {
 			names = append(names, string(m.ID))
@@ -108,30 +113,37 @@ func rankOf(readiness core.Readiness, r reach, isLocal bool) rank {
 
 type candidate struct {
 	Node
-	rank rank
+	rank       rank
+	claim      uint64 // see core.RedisOffer
+	recovering bool   // it has failed within recoveryTime
 }
 
-// chooseMasters returns a node for each name. The candidates are sorted by ID.
-func chooseMasters(names []string, candidates []candidate) []Master {
+// bestOf returns the candidates of the best rank, or none if no node serves.
+func bestOf(candidates []candidate) []candidate {
 	bestRank := rankNever
 	for _, c := range candidates {
 		bestRank = min(bestRank, c.rank)
 	}
-	if bestRank == rankNever {
-		return nil
+	return filter(candidates, func(c candidate) bool { return c.rank == bestRank && c.rank != rankNever })
+}
+
+func filter(candidates []candidate, keep func(candidate) bool) []candidate {
+	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool { return !keep(c) })
+}
+
+// find returns the candidate whose ID is name. The candidates are sorted by ID.
+func find(candidates []candidate, name string) (candidate, bool) {
+	i, ok := slices.BinarySearchFunc(candidates, id.Node(name), func(c candidate, n id.Node) int { return cmp.Compare(c.ID, n) })
+	if !ok {
+		return candidate{}, false
 	}
-	best := slices.DeleteFunc(candidates, func(c candidate) bool { return c.rank != bestRank })
-	masters := make([]Master, len(names))
-	for i, name := range names {
-		masters[i] = Master{name, choose(name, best)}
-	}
-	return masters
+	return candidates[i], true
 }
 
 // choose returns the node with this name, or else another of the candidates, which are sorted by ID.
 func choose(name string, candidates []candidate) Node {
-	if i, ok := slices.BinarySearchFunc(candidates, id.Node(name), func(c candidate, n id.Node) int { return cmp.Compare(c.ID, n) }); ok {
-		return candidates[i].Node
+	if own, ok := find(candidates, name); ok {
+		return own.Node
 	}
 	// Rendezvous hashing spreads the names of failed nodes, and a name stays where it is when any other node fails.
 	score := func(c candidate) uint64 { return xxhash.Sum64String(name + " " + string(c.ID)) }

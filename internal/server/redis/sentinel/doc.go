@@ -5,6 +5,8 @@
 // disagree for a while, clients use different nodes, all of which take writes.
 //
 //	tracker.go     follows the status of the cluster: who is reachable, and how ready this node is
+//	claim.go       keeps the default name at its node
+//	recovery.go    delays the return of a node's own name
 //	directory.go   chooses the node of each name
 //	events.go      the messages that announce a switch, and their channels
 package sentinel

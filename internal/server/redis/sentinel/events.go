@@ -9,7 +9,10 @@ import (
 // IsChannel reports whether clients of Sentinel expect its events on a channel.
 func IsChannel(name string) bool {
 	switch name {
-	case "+switch-master", "+sdown", "-sdown", "+odown", "-odown", "+slave", "+sentinel", "+slave-reconf-done", "+replica-reconf-done":
+	case "+switch-master", "+sdown", "-sdown", "+odown", "-odown", "+slave", "+sentinel", "-dup-sentinel", "+reboot", "+reset-master",
+		"+slave-reconf-sent", "+slave-reconf-inprog", "+slave-reconf-done", "+replica-reconf-done", "+convert-to-slave", "+fix-slave-config",
+		"+new-epoch", "+try-failover", "+elected-leader", "+promoted-slave", "+failover-end", "+failover-end-for-timeout",
+		"+role-change", "-role-change", "+tilt", "-tilt":
 		return true
 	}
 	return false
@@ -26,8 +29,8 @@ type Switch struct {
 	From, To Node
 }
 
-// SwitchesSince returns the names that had other addresses in earlier masters.
-func (d *Directory) SwitchesSince(earlier []Master) (switches []Switch) {
+// switchesSince returns the names that had other addresses in earlier masters.
+func (d *Directory) switchesSince(earlier []Master) (switches []Switch) {
 	for _, old := range earlier {
 		present, ok := d.Master(old.Name)
 		if ok && (present.Host != old.Host || present.Port != old.Port) {

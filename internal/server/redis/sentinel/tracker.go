@@ -2,7 +2,6 @@ package sentinel
 
 import (
 	"cmp"
-	"net"
 	"slices"
 	"time"
 
@@ -18,59 +17,116 @@ const (
 
 	// sameFault is the time within which a node loses all the members from which one network partition separates it.
 	sameFault = 20 * time.Second
+
+	// healingTime is how long a node still acts as part of a minority after it has reached half of the members. It reaches
+	// them one by one when a network partition heals.
+	healingTime = 10 * time.Second
 )
 
 // Local is what a node knows about itself beside its status.
 type Local struct {
-	Addr    string            // see core.RedisOffer
-	Policy  nodestatus.Policy // the quorums of its clients
-	Refuses bool              // it stops, or clients cannot connect to it
-	Asked   bool              // one of its own clients has used Sentinel
+	Addr         string            // see core.RedisOffer
+	SentinelAddr string            // likewise
+	Aliases      []string          // further names for the node of DefaultName
+	Policy       nodestatus.Policy // the quorums of its clients
+	Refuses      bool              // it stops, or clients cannot connect to it
+	Asked        bool              // one of its own clients has used Sentinel
 }
 
 // Tracker computes a Directory from each status of a node. The zero value is ready for use.
 type Tracker struct {
-	lostAt     map[id.Node]time.Duration // for each member that is not alive, the Mono since when
-	latestLoss time.Duration             // the latest of these times
+	lostAt        map[id.Node]time.Duration // for each member that is unresponsive or not alive, the Mono since when
+	latestLoss    time.Duration             // the latest of these times
+	minorityUntil time.Duration             // healingTime after this node was last in a minority
+
+	masters []Master // of the latest directory that had any
+	claim   uint64   // see core.RedisOffer
+
+	recoveries  map[id.Node]recovery // the pending ones of peers
+	ownRecovery recovery
+	incarnation uint64 // of the latest restart that ownRecovery includes
+	wasReady    bool   // this process has had core.ReadinessFull
 }
 
 // Update returns the answers that follow from a status.
 func (t *Tracker) Update(st *core.ClusterStatus, local Local) *Directory {
-	d := &Directory{self: st.Self}
 	self := st.Member(st.Self)
 	if self == nil {
-		return d
+		return new(Directory)
 	}
 	t.noteLosses(st)
-	knowsClient := func(m core.MemberStatus) bool { return m.Redis.SentinelUsed }
-	d.Offer = core.RedisOffer{
-		Addr:         local.Addr,
-		Readiness:    t.ownReadiness(st, local),
-		SentinelUsed: local.Asked || slices.ContainsFunc(st.Members, knowsClient),
+	inMinority := t.isInMinority(st, self.Datacentre)
+	if inMinority {
+		t.minorityUntil = st.Mono + healingTime
 	}
-	mayBeCutOff := d.Offer.Readiness == core.ReadinessNoQuorum && t.isInMinority(st, self.Datacentre)
+	readiness := t.ownReadiness(st, local)
+	t.noteOwnRecovery(st.Mono, self, readiness)
+	t.notePeerRecoveries(st)
+	d := &Directory{Offer: core.RedisOffer{
+		Addr: local.Addr, SentinelAddr: local.SentinelAddr, Readiness: readiness, SentinelUsed: local.Asked,
+		Claim: t.claim, Recovering: t.ownRecovery.isPending(st.Mono),
+	}}
+	mayBeCutOff := readiness == core.ReadinessNoQuorum && inMinority
+	best := bestOf(t.survey(st, self.Datacentre, mayBeCutOff, d))
+	// A restarted node that answered too early would name itself, and take the default name from its holder.
+	isTooEarly := t.masters == nil && t.lacksOffers(st, self.Datacentre)
+	var chosen Node
+	if len(best) > 0 && !isTooEarly {
+		chosen = chooseDefault(best)
+		d.Masters = t.assign(namesIn(st, self.Datacentre, local.Aliases), local.Aliases, chosen, best)
+		d.Switches = d.switchesSince(t.masters)
+		t.masters = d.Masters
+		_, isAmongBest := find(best, string(st.Self))
+		d.Redirects = !isAmongBest
+	}
+	t.claim = t.nextClaim(st, chosen)
+	d.Offer.Claim = t.claim
+	return d
+}
+
+// survey returns all members as candidates, sorted by ID, and adds what else follows from their records to d.
+func (t *Tracker) survey(st *core.ClusterStatus, datacentre string, mayBeCutOff bool, d *Directory) []candidate {
 	candidates := make([]candidate, 0, len(st.Members))
 	for _, m := range st.Members {
 		if m.ID == st.Self {
 			m.Redis = d.Offer // the record still has the previous offer
 		}
-		host, port, err := net.SplitHostPort(cmp.Or(m.Redis.Addr, m.Addr))
-		if err != nil {
+		d.InUse = d.InUse || m.Redis.SentinelUsed
+		node, ok := nodeAt(&m, cmp.Or(m.Redis.Addr, m.Addr))
+		if !ok {
 			continue
 		}
-		node := Node{ID: m.ID, Host: host, Port: port, Start: m.Start}
 		reach := t.reachOf(st.Mono, &m, mayBeCutOff)
-		isLocal := m.Datacentre == self.Datacentre
-		candidates = append(candidates, candidate{node, rankOf(m.Redis.Readiness, reach, isLocal)})
+		isLocal := m.Datacentre == datacentre
+		candidates = append(candidates, candidate{
+			Node: node, rank: rankOf(m.Redis.Readiness, reach, isLocal), claim: m.Redis.Claim,
+			recovering: m.Redis.Recovering || t.recoveries[m.ID].isPending(st.Mono),
+		})
 		if isLocal && m.ID != st.Self && m.Redis.Readiness != core.ReadinessUnknown {
 			d.Sentinels = append(d.Sentinels, Peer{Node: node, Down: reach == down})
+			if port, ok := nodeAt(&m, m.Redis.SentinelAddr); ok {
+				d.SentinelPorts = append(d.SentinelPorts, Peer{Node: port, Down: reach == down})
+			}
 		}
 		if m.Status == core.Suspected && reach == reachable {
 			d.Provisional = true
 		}
 	}
-	d.Masters = chooseMasters(namesIn(st, self.Datacentre), candidates)
-	return d
+	return candidates
+}
+
+// assign returns a node for each name.
+func (t *Tracker) assign(names, aliases []string, ofDefault Node, best []candidate) []Master {
+	masters := make([]Master, len(names))
+	for i, name := range names {
+		node := ofDefault
+		if name != DefaultName && !slices.Contains(aliases, name) {
+			present, _ := masterIn(t.masters, name)
+			node = chooseByID(name, present.ID, best)
+		}
+		masters[i] = Master{name, node}
+	}
+	return masters
 }
 
 func (t *Tracker) noteLosses(st *core.ClusterStatus) {
@@ -79,7 +135,7 @@ func (t *Tracker) noteLosses(st *core.ClusterStatus) {
 	t.latestLoss = 0
 	for i := range st.Members {
 		m := &st.Members[i]
-		if m.Status == core.Alive {
+		if m.Status == core.Alive && !m.Unresponsive {
 			continue
 		}
 		since, known := earlier[m.ID]
@@ -92,6 +148,9 @@ func (t *Tracker) noteLosses(st *core.ClusterStatus) {
 }
 
 func (t *Tracker) isReachable(now time.Duration, m *core.MemberStatus) bool {
+	if m.Unresponsive {
+		return false
+	}
 	if m.Status == core.Suspected {
 		return now-t.lostAt[m.ID] < suspicionGrace
 	}

@@ -20,6 +20,7 @@ func status(t *testing.T, datacentres ...string) *core.ClusterStatus {
 	for i := range st.Members {
 		m := &st.Members[i]
 		m.Addr = string(m.ID) + ":7171"
+		m.Changed = 1
 		m.Redis.Readiness = core.ReadinessFull
 		if i >= len(datacentres[0]) {
 			m.Datacentre = "us"
@@ -58,6 +59,7 @@ func TestWhichNodesAreNamed(t *testing.T) {
 	}{
 		"healthy":                   {members: "aaa aaa", want: "n1 n2 n3"},
 		"dead peer":                 {members: "ada", want: "n1 n3"},
+		"unresponsive peer":         {members: "aaa", changes: changes{func(st *core.ClusterStatus) { st.Members[1].Unresponsive = true }}, want: "n1 n3"},
 		"stopping":                  {members: "aaa", local: Local{Refuses: true}, want: "n2 n3"},
 		"leaving":                   {members: "aaa", changes: changes{leaves}, want: "n2 n3"},
 		"wrong clock":               {members: "aaa", changes: changes{wrongClock}, want: "n2 n3"},
@@ -90,11 +92,11 @@ func TestNodesAgreeAndMoveOnlyTheNamesOfADeadNode(t *testing.T) {
 	first := new(Tracker).Update(st, Local{})
 	for _, self := range []id.Node{"n2", "n4", "n5"} {
 		st.Self = self
-		if d := new(Tracker).Update(st, Local{}); !slices.Equal(d.Masters, first.Masters) || d.SendsClientsOn() {
+		if d := new(Tracker).Update(st, Local{}); !slices.Equal(d.Masters, first.Masters) || d.Redirects {
 			t.Errorf("%s names %v, and n1 names %v", self, d.Masters, first.Masters)
 		}
 	}
-	switches := first.SwitchesSince(healthy.Masters)
+	switches := first.switchesSince(healthy.Masters)
 	if len(switches) == 0 || slices.ContainsFunc(switches, func(s Switch) bool { return s.From.ID != "n3" }) {
 		t.Errorf("the switches are %v", switches)
 	}
@@ -128,11 +130,11 @@ func TestNames(t *testing.T) {
 	st.Decisions.Removed = []decision.Removal{{Disk: decision.Disk{Node: "gone"}}, {Disk: decision.Disk{Node: "n2"}}}
 	st.Member("n2").Redis.Addr = "[::1]:6379"
 	st.Member("n6").Redis.SentinelUsed = true
-	if got := fmt.Sprint(namesIn(st, "")); got != "[gone mymaster n1 n2 n3]" {
+	if got := fmt.Sprint(namesIn(st, "", []string{"cache"})); got != "[cache gone mymaster n1 n2 n3]" {
 		t.Errorf("the names are %s", got)
 	}
 	d := new(Tracker).Update(st, Local{})
-	if m, _ := d.Master("n2"); m.Host != "::1" || m.Port != "6379" || len(d.Sentinels) != 2 || !d.Offer.SentinelUsed {
+	if m, _ := d.Master("n2"); m.Host != "::1" || m.Port != "6379" || len(d.Sentinels) != 2 || !d.InUse || d.Offer.SentinelUsed {
 		t.Errorf("the directory is %+v", d)
 	}
 }
