@@ -225,7 +225,7 @@ func (o *objects) checkNetwork(t *testing.T) {
 	for _, p := range o.container().Ports {
 		ports[p.Name] = p.ContainerPort
 	}
-	if want := map[string]int32{"node": 7171, "monitor": 9090}; !maps.Equal(ports, want) {
+	if want := map[string]int32{"node": 7171, "monitor": 9090, "sentinel": 26379}; !maps.Equal(ports, want) {
 		t.Errorf("the ports are %v, want %v", ports, want)
 	}
 	for name, service := range o.services {
@@ -236,7 +236,7 @@ func (o *objects) checkNetwork(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]any{
-		"id": "kv-1", "zone": "z1", "listen": ":7171", "monitor-listen": ":9090",
+		"id": "kv-1", "zone": "z1", "listen": ":7171", "monitor-listen": ":9090", "sentinel-listen": ":26379",
 		"advertise-addr": "kv-1.kv-nodes.db.svc:7171", "expect": float64(*o.set.Spec.Replicas),
 	} {
 		if s[name] != want {

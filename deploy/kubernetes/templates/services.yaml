@@ -18,6 +18,9 @@ spec:
     - name: monitor
       port: 9090
       targetPort: monitor
+    - name: sentinel
+      port: 26379
+      targetPort: sentinel
 ---
 # Address for clients. It leads to nodes that serve.
 apiVersion: v1
@@ -34,3 +37,6 @@ spec:
     - name: node
       port: 7171
       targetPort: node
+    - name: sentinel
+      port: 26379
+      targetPort: sentinel

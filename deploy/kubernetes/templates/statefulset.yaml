@@ -1,4 +1,4 @@
-{{- $fixed := list "id" "listen" "advertise-addr" "join" "expect" "data" "monitor-listen" "zone" "tls-cert" "tls-key" "tls-ca" "config" "print-config" }}
+{{- $fixed := list "id" "listen" "advertise-addr" "join" "expect" "data" "monitor-listen" "sentinel-listen" "zone" "tls-cert" "tls-key" "tls-ca" "config" "print-config" }}
 {{- range $name, $_ := .Values.settings }}
 {{- if has $name $fixed }}
 {{- fail (printf "settings.%s is set by the chart; remove it from settings" $name) }}
@@ -93,6 +93,7 @@ spec:
             - --expect=$(EXPECT)
             - --data=/data
             - --monitor-listen=:9090
+            - --sentinel-listen=:26379
           env:
             - name: POD_NAME
               valueFrom:
@@ -129,6 +130,8 @@ spec:
               containerPort: 7171
             - name: monitor
               containerPort: 9090
+            - name: sentinel
+              containerPort: 26379
           # These two do not depend on other nodes.
           startupProbe:
             httpGet:
