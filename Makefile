@@ -146,11 +146,17 @@ install-test: ## test go install and go get with an empty module cache
 deploy-check: build ## test the files for Kubernetes, systemd and Docker, with the modules of Helm
 	@cd test/deploy && $(GO) test -count=1 ./...
 
+WITH_REDIS_CLIENTS = ./check-packages && clients=$$(./install) && server=$$(./install-server) && rust=$$(./install-rust) && \
+	REDIS_CLIENTS=$$clients REDIS_SERVER=$$server REDIS_RS=$$rust
+
 .PHONY: redis-check
 redis-check: examples/python/.tools/installed examples/javascript/node_modules
-redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
-	@cd test/redis && ./check-packages && clients=$$(./install) && server=$$(./install-server) && \
-		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 -timeout 45m ./... && libraries/lint
+redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby, PHP and Rust; the first run installs them
+	@cd test/redis && $(WITH_REDIS_CLIENTS) $(GO) test -count=1 -timeout 60m ./... && libraries/lint
+
+.PHONY: redis-defaults
+redis-defaults: build ## the part of redis-check that measures failovers of clients with default options, and compares them with Redis
+	@cd test/redis && $(WITH_REDIS_CLIENTS) $(GO) test -count=1 -v -timeout 20m -run '^TestDefaultOptions'
 
 .PHONY: redis-failover
 redis-failover: build ## the part of redis-check in which seven clients of Sentinel lose their node by a kill

@@ -87,24 +87,30 @@ func (c *sentinelCluster) startClients(t *testing.T, addrs []string) *progress {
 		{"node", "clients/failover.js"},
 		slices.Concat(java, c.javaOptions, []string{"clients/Failover.java"}),
 	} {
-		command := exec.CommandContext(t.Context(), words[0], slices.Concat(words[1:], []string{c.name}, addrs)...)
-		command.Env = slices.Concat(command.Environ(), clientEnvironment(t), c.env)
-		output, err := command.StdoutPipe()
-		must(t, err)
-		command.Stderr = command.Stdout
-		must(t, command.Start())
-		running.Go(func() {
-			for lines := bufio.NewScanner(output); lines.Scan(); {
-				p.note(lines.Text())
-			}
-			p.note(fmt.Sprint(words[0], " has ended: ", command.Wait()))
-		})
+		startProgram(t, &running, slices.Concat(words, []string{c.name}, addrs), c.env, p.note)
 	}
 	db := newFailoverClient(c.name, addrs, c.user, c.secret, c.tls)
 	t.Cleanup(func() { _ = db.Close() })
 	running.Go(func() { writeWithGoRedis(t.Context(), db, p) })
 	running.Go(func() { receiveWithGoRedis(t.Context(), db, p) })
 	return p
+}
+
+// startProgram runs a program until the test ends, and passes each line of its output to note.
+func startProgram(t *testing.T, running *sync.WaitGroup, words, env []string, note func(line string)) {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), words[0], words[1:]...)
+	command.Env = slices.Concat(command.Environ(), clientEnvironment(t), env)
+	output, err := command.StdoutPipe()
+	must(t, err)
+	command.Stderr = command.Stdout
+	must(t, command.Start())
+	running.Go(func() {
+		for lines := bufio.NewScanner(output); lines.Scan(); {
+			note(lines.Text())
+		}
+		note(fmt.Sprint(words[0], " has ended: ", command.Wait()))
+	})
 }
 
 func newFailoverClient(name string, nodes []string, user, secret string, tlsConfig *tls.Config) *redis.Client {

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -72,6 +73,7 @@ func (c *sentinelCluster) runFaults(t *testing.T) {
 // runFault starts new clients for a fault, because not all clients return to their first node.
 func (c *sentinelCluster) runFault(t *testing.T, name string, fault func(*testing.T, *procs.Node, *progress)) {
 	t.Run(name, func(t *testing.T) {
+		c.awaitOwnName(t)
 		c.awaitHealthy(t)
 		master, err := c.ask(t, c.nodes[0], c.name)
 		must(t, err)
@@ -149,28 +151,71 @@ func (c *sentinelCluster) start(t *testing.T) {
 	}
 }
 
+func (c *sentinelCluster) optionsFor(n *procs.Node) *redis.Options {
+	return &redis.Options{Addr: n.Addr, Username: c.user, Password: c.secret, TLSConfig: c.tls}
+}
+
 // ask returns the address that a node gives for a name.
 func (c *sentinelCluster) ask(t *testing.T, n *procs.Node, name string) (string, error) {
-	sentinel := redis.NewSentinelClient(&redis.Options{Addr: n.Addr, Username: c.user, Password: c.secret, TLSConfig: c.tls})
+	sentinel := redis.NewSentinelClient(c.optionsFor(n))
 	defer func() { _ = sentinel.Close() }()
 	addr, err := sentinel.GetMasterAddrByName(t.Context(), name).Result()
 	return strings.Join(addr, ":"), err
 }
 
-// awaitHealthy waits until the name of each node stands for that node, whichever node is asked.
+// awaitHealthy waits until all nodes reach each other, and agree on mymaster.
 func (c *sentinelCluster) awaitHealthy(t *testing.T) {
 	t.Helper()
-	for _, asked := range c.nodes {
-		for _, n := range c.nodes {
-			await(t, asked.ID+" names "+n.ID, func() error {
-				addr, err := c.ask(t, asked, n.ID)
-				if err == nil && addr != n.Addr {
-					return fmt.Errorf("it names %s", addr)
-				}
-				return err
-			})
-		}
+	var sentinels []*redis.Options
+	for _, n := range c.nodes {
+		sentinels = append(sentinels, c.optionsFor(n))
 	}
+	awaitAgreement(t, sentinels)
+}
+
+// awaitOwnName waits until the clients' name has returned to its node, if it is the ID of one. That takes a minute after a fault.
+func (c *sentinelCluster) awaitOwnName(t *testing.T) {
+	t.Helper()
+	i := slices.IndexFunc(c.nodes, func(n *procs.Node) bool { return n.ID == c.name })
+	if i < 0 {
+		return
+	}
+	for _, asked := range c.nodes {
+		await(t, asked.ID+" names "+c.name, func() error {
+			addr, err := c.ask(t, asked, c.name)
+			if err == nil && addr != c.nodes[i].Addr {
+				return fmt.Errorf("it names %s", addr)
+			}
+			return err
+		})
+	}
+}
+
+// awaitAgreement waits until each sentinel reaches all others, and returns the address that all of them give for mymaster.
+func awaitAgreement(t *testing.T, sentinels []*redis.Options) string {
+	t.Helper()
+	var answers []string
+	await(t, "the sentinels agree", func() error {
+		answers = nil
+		for _, options := range sentinels {
+			sentinel := redis.NewSentinelClient(new(*options))
+			addr, addrErr := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
+			peers, peersErr := sentinel.Sentinels(t.Context(), "mymaster").Result()
+			if err := errors.Join(addrErr, peersErr, sentinel.Close()); err != nil {
+				return err
+			}
+			isDown := func(peer map[string]string) bool { return peer["flags"] != "sentinel" }
+			if len(peers) < len(sentinels)-1 || slices.ContainsFunc(peers, isDown) {
+				return fmt.Errorf("%s lists %v", options.Addr, peers)
+			}
+			answers = append(answers, strings.Join(addr, ":"))
+		}
+		if slices.Min(answers) != slices.Max(answers) {
+			return fmt.Errorf("they name %v", answers)
+		}
+		return nil
+	})
+	return answers[0]
 }
 
 // TestSentinelManual checks that the clients run the lines of the manual.
