@@ -175,7 +175,11 @@ func (s *swarm) step(n *swarmer, input func(core.Now)) {
 	statuses := slices.Clone(n.out.Statuses)
 	if len(n.out.Writes) > 0 {
 		for _, w := range n.out.Writes {
-			n.disk[string(w.Key)] = w.Value
+			if w.Delete {
+				delete(n.disk, string(w.Key))
+			} else {
+				n.disk[string(w.Key)] = w.Value
+			}
 		}
 		s.later(n, func(now core.Now) {
 			for i := range held {

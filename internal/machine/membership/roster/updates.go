@@ -14,7 +14,7 @@ const (
 	maxRecordBytes = 16 << 10
 
 	// recordBytes is the maximum encoded size of a record without its strings.
-	recordBytes = 235
+	recordBytes = 241
 	// offerBytes is the same for its core.RedisOffer, if it has one.
 	offerBytes = 33
 

@@ -15,6 +15,7 @@ const (
 	bucketBytes  = fieldBytes + varintBytes + 2*fixedBytes + fieldBytes
 	versionBytes = fieldBytes + fixedBytes + 3*varintBytes
 	wantBytes    = 8
+	sourceBytes  = 8
 )
 
 // maxBuckets limits the buckets of a digest. More buckets than members are never useful.

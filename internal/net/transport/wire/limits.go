@@ -186,7 +186,7 @@ func stateSize(s core.GossipState) int {
 	for _, l := range s.Layouts.Live {
 		size += layoutSize(l)
 	}
-	return size + digestSize(&s.Digest) + fieldBytes + len(s.Wants)*wantBytes
+	return size + digestSize(&s.Digest) + 2*fieldBytes + len(s.Wants)*wantBytes + len(s.Sources)*sourceBytes
 }
 
 func layoutSize(l *ring.Layout) int {
