@@ -93,7 +93,7 @@ func TestPings(t *testing.T) {
 		time.Sleep(transport.Silence + time.Second)
 		n.Heal()
 		a.ask(t, 3)
-		if e := <-b.delivered; e.Req != 3 || a.dials.Load() != 2 {
+		if e := <-b.delivered; e.Req != 3 || a.dials.Load() != 3 { // the second attempt has failed during the cut
 			t.Errorf("request %d arrives after the cut, over connection %d", e.Req, a.dials.Load())
 		}
 	})
