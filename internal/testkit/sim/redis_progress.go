@@ -101,6 +101,10 @@ func (r *redisRun) pollFaults() {
 	timeout := r.timeoutFor(2 * len(nodes)) // a turn may need a second attempt without the unavailable keys
 	before := r.situation()
 	r.demandProgress(c, nodes, timeout, func(call *redisCall) bool {
+		// As in checkAvailable, a node may refuse a request that the plan has kept in a queue for half of its time.
+		if slices.ContainsFunc(nodes, func(p *process) bool { return w.timeAfterWait(p, call.began, timeout) == 0 }) {
+			return false
+		}
 		// A further fault can interrupt a commit, and leave a hold that nobody can end. Lost messages can cost a key its majority.
 		return r.situation() == before && r.hasMajorities(c, call, group)
 	})
