@@ -243,9 +243,13 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		c.sendRefusal(now, r.from, refusal, out)
 		return
 	}
-	// A failure does not answer a retry, because a copy of that retry may still be executed.
-	if retry := c.executed.finish(key, result); retry != nil && result.Outcome == core.Written {
+	switch retry := c.executed.finish(key, result); {
+	case retry == nil:
+	case result.Outcome == core.Written:
 		out.Sends = append(out.Sends, c.reply(now, retry, &core.Forwarded{Result: result, Clock: now.Mono}))
+	default:
+		// The retry must not share this failure, whose cause may be over. It is handled as if it arrived now.
+		c.arrivals.postponed = append(c.arrivals.postponed, retry)
 	}
 	if r.own.State == quorum.Failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
 		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is

@@ -19,7 +19,7 @@ type arrivals struct {
 	running int
 	// latest is the Mono of the latest forward, or 0.
 	latest time.Duration
-	// postponed has the forwards whose refusals wait until none is running. It has at most maxRequests.
+	// postponed has up to maxRequests forwards whose refusals wait until none is running, and the retries of writes that have just failed.
 	postponed []*core.Envelope
 }
 
@@ -47,7 +47,7 @@ func (c *Coordinator) postpone(e *core.Envelope, m *core.Forward) bool {
 	return true
 }
 
-// postponedDue returns when the postponed forwards are to be refused: at once, or core.Never.
+// postponedDue returns when the postponed forwards are to be handled: at once, or core.Never.
 func (c *Coordinator) postponedDue() time.Duration {
 	if len(c.arrivals.postponed) == 0 || c.isFinishing() {
 		return core.Never
@@ -55,15 +55,17 @@ func (c *Coordinator) postponedDue() time.Duration {
 	return 0
 }
 
-// refusePostponed answers the postponed forwards, if that is due.
-func (c *Coordinator) refusePostponed(now core.Now, out *core.Out) {
+// resumePostponed handles the postponed forwards, if that is due.
+func (c *Coordinator) resumePostponed(now core.Now, out *core.Out) {
 	if c.postponedDue() == core.Never {
 		return
 	}
-	for _, e := range c.arrivals.postponed {
-		c.Forward(now, e, false, out)
-	}
+	postponed := c.arrivals.postponed
 	c.arrivals.postponed = nil
+	for _, e := range postponed {
+		oldest, _ := c.view.OldestStamp(e.From)
+		c.Forward(now, e, e.Stamp.Older(oldest) || c.view.IsStranger(e), out)
+	}
 }
 
 // Forwards reports on the forwarded writes of a stopping node.
