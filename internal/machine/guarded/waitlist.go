@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// waitlist lets the attempts that compete for a key reserve it one after the other, in the order of their arrival. With priorities
+// waitlist lets the attempts that compete for a key reserve it one after the other, the oldest transaction first. With priorities
 // alone, they would take the reservation from each other halfway, and the proposer's own node would get it most often.
 //
 // An attempt on the list has no hold and no reservation, so it cannot be part of a deadlock. Safety does not depend on the list.
@@ -22,15 +22,21 @@ type waitlist struct {
 // place is an attempt on a waitlist.
 type place struct {
 	attempt uint64
+	since   time.Duration // Mono; when its oldest transaction began
 	until   time.Duration // Mono; its node may have failed if it has not asked again by then
 }
 
 // join adds an attempt or renews its place, and reports whether that is the first one.
-func (l *waitlist) join(attempt uint64, until time.Duration) bool {
+func (l *waitlist) join(attempt uint64, since, until time.Duration) bool {
 	i := slices.IndexFunc(l.places, func(p place) bool { return p.attempt == attempt })
 	if i < 0 {
+		// In the order of arrival, a node whose transactions need several turns would wait for all other nodes before each turn.
+		// The first attempt keeps its place, because it may have been told that its turn has come.
 		i = len(l.places)
-		l.places = append(l.places, place{attempt: attempt})
+		for i > 1 && l.places[i-1].since > since {
+			i--
+		}
+		l.places = slices.Insert(l.places, i, place{attempt: attempt, since: since})
 	}
 	l.places[i].until = until
 	return i == 0
@@ -54,7 +60,8 @@ func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
 	}
 	b := m.block(now, p.Key)
 	b.list.expire(now)
-	isFirst := b.list.join(p.Step.ID, now.Mono+b.patience(false))
+	age := time.Duration(p.Step.Losses) * core.TimePerLoss
+	isFirst := b.list.join(p.Step.ID, now.Mono-age, now.Mono+b.patience(false))
 	b.list.busy = b.list.busy && b.isReserved(now)
 	if isFirst && !b.list.busy {
 		return false

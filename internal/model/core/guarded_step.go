@@ -1,5 +1,7 @@
 package core
 
+import "time"
+
 const (
 	// MaxTransactionKeys limits the guarded keys of a transaction.
 	MaxTransactionKeys = 1024
@@ -21,6 +23,7 @@ type GuardedStep struct {
 	ID   uint64 // a random name of one attempt of the transaction
 
 	// Losses is how often the transaction has started again. A ReadStep with losses reserves the key for the attempt.
+	// A WaitStep has the age of the transaction instead, in units of TimePerLoss.
 	Losses uint32
 	// Stamp is the GuardedValue.Stamp that the attempt has read. It is the condition of HoldStep and CommitStep, and DecideStep
 	// makes sure that the key no longer has it.
@@ -35,6 +38,9 @@ type GuardedStep struct {
 	LastStamp uint64 // of HoldStep: the condition of that write
 	Held      []Key  // of CommitStep
 }
+
+// TimePerLoss is the age of a transaction that raises its priority as much as a loss. An attempt takes about so long.
+const TimePerLoss = 20 * time.Millisecond
 
 // StepKind says what a GuardedStep does. Its numbers are sent between nodes.
 type StepKind uint8

@@ -9,13 +9,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-const (
-	// timePerLoss is the age of a job that raises its priority as much as a loss. An attempt takes about so long.
-	timePerLoss = 20 * time.Millisecond
-
-	// maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
-	maxSharedReceipt = core.MaxReceiptBytes / 8
-)
+// maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
+const maxSharedReceipt = core.MaxReceiptBytes / 8
 
 // Across makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
@@ -133,6 +128,7 @@ func (q *Across) begin(now core.Now) {
 		a.enter(reserving)
 	case len(lost) > 0:
 		a.reserved = lost[:1] // the most shared one
+		a.age = q.age(now)
 		a.enter(waiting)
 	default:
 		a.enter(reading)
@@ -156,7 +152,12 @@ func (q *Across) priority(now core.Now) (losses uint32) {
 		losses = max(losses, j.losses)
 	}
 	// Jobs could not lose while they waited in the Scheduler, so younger ones of other nodes would come first.
-	return losses + uint32((now.Mono-q.jobs[0].Arrived)/timePerLoss)
+	return losses + q.age(now)
+}
+
+// age returns the age of the oldest job, in units of core.TimePerLoss.
+func (q *Across) age(now core.Now) uint32 {
+	return uint32((now.Mono - q.jobs[0].Arrived) / core.TimePerLoss)
 }
 
 // sortKeys puts the keys that most jobs share first, and otherwise orders them by name. It gives them to the attempt.

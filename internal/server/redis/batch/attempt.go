@@ -26,6 +26,7 @@ type attempt struct {
 	id              uint64
 	database        uint8
 	keys            []core.Key
+	age             uint32 // for its WaitStep
 	losses          uint32
 	hasTurn         bool // it has waited on the waitlist of a key
 	holdsFirstAlone bool // it sends the other holds when the first one has succeeded
@@ -200,7 +201,7 @@ func (a *attempt) nextRequests() []*core.Request {
 func (a *attempt) step(i int) (s core.GuardedStep) {
 	switch a.phase {
 	case waiting:
-		s.Kind = core.WaitStep
+		s = core.GuardedStep{Kind: core.WaitStep, Losses: a.age}
 	case reserving, reading:
 		if a.isReserved(i) {
 			s.Losses = a.losses
