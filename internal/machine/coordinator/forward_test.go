@@ -521,6 +521,27 @@ func TestRetryOfARunningForwardIsAnswered(t *testing.T) {
 	t.Error("the retry gets no result")
 }
 
+// The retry arrives shortly before the first attempt times out, and must not share that failure.
+func TestRetryOfAFailingForwardIsExecuted(t *testing.T) {
+	b := newBench(t, "a", 3)
+	first := b.forwardOf()
+	first.Timeout = 100 * ms
+	b.forward(first, 1)
+	b.commit()
+	b.pass(90 * ms)
+	retry := b.forwardOf()
+	retry.Options.Repeat = core.RepeatNamed
+	b.forward(retry, 2)
+	if n := b.counters().Executed; n != 1 {
+		t.Fatalf("while the first attempt runs, %d attempts are executed", n)
+	}
+	b.pass(20 * ms)
+	b.pass(ms)
+	if n := b.counters().Executed; n != 2 {
+		t.Errorf("after the first attempt has failed, %d attempts are executed", n)
+	}
+}
+
 // If the first forward is refused after its read, so is the retry. Its sender then asks again, and a copy of it does nothing.
 func TestRetryOfARunningForwardIsRefusedWithIt(t *testing.T) {
 	b := newBench(t, "a", 3)

@@ -119,3 +119,18 @@ func TestRequestWaitsForANearProposerWithDistantOwners(t *testing.T) {
 		t.Errorf("within one round, the request goes to %v", got)
 	}
 }
+
+func TestOlderTransactionGetsTheNextTurn(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.sendStep(core.WaitStep, 1, 0)
+	younger, older := c.sendStep(core.WaitStep, 2, 1), c.sendStep(core.WaitStep, 3, 10)
+	if older.Code != 0 {
+		t.Fatal("the older transaction takes a turn that another one has got")
+	}
+	c.sendStep(core.ReadStep, 1, 1)
+	c.sendStep(core.ReleaseStep, 1, 0)
+	c.run("abc", transactionPatience/2)
+	if older.Code == 0 || younger.Code != 0 {
+		t.Errorf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
+	}
+}
