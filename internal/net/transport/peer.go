@@ -103,7 +103,7 @@ func (p *peer) flushAtOnce() bool {
 	}
 	defer p.sending.Unlock()
 	c := p.conn
-	if c == nil || c.prompt == nil || len(p.splitter.transfers) > 0 || !c.prompt.Reserve() {
+	if c == nil || c.astray || c.prompt == nil || len(p.splitter.transfers) > 0 || !c.prompt.Reserve() {
 		return false
 	}
 	defer p.release()
@@ -113,6 +113,9 @@ func (p *peer) flushAtOnce() bool {
 	}
 	p.used.Store(true)
 	p.message = Message{Now: now, Envelopes: p.batch.Envelopes, peer: p}
+	if len(p.batch.Envelopes) > 0 && !p.reaches(p.batch.Envelopes...) {
+		p.message.Envelopes = nil // SendAtOnce must still end the reservation
+	}
 	return c.prompt.SendAtOnce(&p.message) && !left
 }
 
