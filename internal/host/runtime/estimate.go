@@ -55,7 +55,7 @@ func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
 		return false
 	}
 	start := time.Now()
-	began = !start.Before(r.keys.due) && r.reads.begin(func() {
+	began = !start.Before(r.keys.due) && r.reads.background.add(0, func(bool) {
 		ordinary, err := r.estimateKeys(core.DataRange)
 		others, othersErr := r.estimateKeys(core.GuardedRange)
 		if err == nil && othersErr == nil { // otherwise the engine has failed, which stops the node
@@ -66,7 +66,8 @@ func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
 		end := time.Now()
 		r.keys.due = end.Add(estimatePause * end.Sub(start))
 		r.keys.counting.Store(false)
-	}, func() { done <- struct{}{} })
+		done <- struct{}{}
+	})
 	if !began {
 		r.keys.counting.Store(false)
 	}

@@ -29,11 +29,7 @@ func TestPrefetchedRecords(t *testing.T) {
 			engine := &oneKey{value: "old"}
 			s := &shardStore{prefetcher: newPrefetcher(engine)}
 			s.durable.Store(test.before)
-			done := make(chan struct{})
-			if !(&loop{store: s}).prefetch(key, false, func() { close(done) }) {
-				t.Fatal("nothing is prefetched")
-			}
-			<-done
+			s.fetch(core.PrefetchKeys(key.Data()), true)
 			engine.value = "new"
 			s.committing(test.written, []core.Write{{Key: key.Data()}})
 			for _, want := range []string{test.want, "new"} { // each prefetched record is used once

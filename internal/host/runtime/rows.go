@@ -113,9 +113,13 @@ func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
 			l.beginTiming(now, r.request)
 		}
 		switch fetch := l.rowsToPrefetch(r); {
-		case fetch != nil && r.request != nil && isLateForPrefetch(now, r.request):
+		case fetch != nil && r.request != nil && isLateForPrefetch(now.Mono, r.request):
 			l.runtime.refuseRequest(r.request, core.CodeOverloaded)
-		case fetch != nil && l.store.begin(func() { l.store.fetch(fetch) }, func() { l.requeue(r, list) }):
+		case fetch != nil:
+			l.store.clients.add(neverRefused, func(bool) {
+				l.store.fetch(fetch, true)
+				l.requeue(r, list)
+			})
 			continue
 		case r.request != nil:
 			l.clients++
@@ -130,14 +134,14 @@ func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
 
 // isLateForPrefetch reports whether a request has waited for a quarter of its time. Admission would probably refuse it after the
 // prefetch, and an overloaded node would do nothing but such prefetches.
-func isLateForPrefetch(now core.Now, q *core.Request) bool {
-	return now.Mono-q.Arrived > (q.Deadline-q.Arrived)/4
+func isLateForPrefetch(now time.Duration, q *core.Request) bool {
+	return now-q.Arrived > (q.Deadline-q.Arrived)/4
 }
 
 // rowsToPrefetch returns what a read needs from a slow disk, or nil.
 func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
 	switch {
-	case l.store.average.Load() <= int64(slowRowRead):
+	case l.out.PrefetchMode != core.PrefetchAll && l.store.clientReads.average.Load() <= int64(slowRowRead):
 		return nil
 	case r.request != nil:
 		return l.shard.PrefetchForClient(r.request)
@@ -148,29 +152,10 @@ func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
 // requeue queues a prefetched read like any other request.
 func (l *loop) requeue(r rowRead, list *rowList) {
 	if r.request == nil {
-		l.runtime.deliver(r.message, l.queue.addMessage)
+		l.runtime.deliver(r.message, l.queue.addPrefetched)
 	} else {
-		r.request.Timing.Charge(l.runtime.clock.lap(), core.CauseDisk)
-		if !l.queue.addRequest(r.request) {
-			l.runtime.refuseRequest(r.request, l.runtime.whyRefused())
-		}
+		l.submitPrefetched(r.request)
 	}
 	l.queue.rowsDone(list)
 	l.wake()
-}
-
-// prefetchPages reads the pages of the index that a new row needs. It waits for the loop to say which of them are not in memory,
-// so it must run on another goroutine.
-func (l *loop) prefetchPages(row core.Key) {
-	pages := make(chan core.Prefetch, 1)
-	if !l.do(func(core.Now, *core.Out) { pages <- l.shard.PrefetchForNewRow(row) }) {
-		return
-	}
-	select {
-	case fetch := <-pages:
-		if fetch != nil {
-			l.store.fetch(fetch)
-		}
-	case <-l.runtime.stop:
-	}
 }

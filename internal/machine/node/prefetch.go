@@ -2,21 +2,17 @@ package node
 
 import "github.com/dynamo-kv/dynamo/internal/model/core"
 
-// MustLoad reports whether a request for a key, which may be zero, would read its replica from the engine.
-func (s *Shard) MustLoad(key core.Key) bool {
-	l := s.view.ReadLayout()
-	if key.IsZero() || l == nil {
-		return false
-	}
-	return s.view.Layouts.Owns(s.view.Self, l.At(key.Position())) && !s.replica.IsCached(key)
-}
-
-// PrefetchForClient returns what Submit would probably read from the engine for a range or a watch, or nil.
+// PrefetchForClient returns what Submit would probably read from the engine, or nil. It changes nothing.
 func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
-	if l := s.view.ReadLayout(); l == nil || q.Collection().Partitions() != l.Partitions() {
+	l := s.view.ReadLayout()
+	switch {
+	case l == nil:
 		return nil
-	}
-	if q.Op == core.OpRange {
+	case q.Op != core.OpRange && q.Op != core.OpWatch:
+		return s.prefetchKey(q.Key, q.Op != core.OpGet)
+	case q.Collection().Partitions() != l.Partitions():
+		return nil
+	case q.Op == core.OpRange:
 		return s.replica.PrefetchRange(*q.List.Rows, q.List.Bounded().Limit.Keys)
 	}
 	if m := s.coordinator.OwnQuestion(q.Watch); m != nil {
@@ -25,9 +21,14 @@ func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
 	return nil
 }
 
-// PrefetchForPeer is PrefetchForClient for a message.
+// PrefetchForPeer is PrefetchForClient for Deliver. The message has not been checked yet.
 func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
-	if s.view.ReadLayout() == nil {
+	switch {
+	case s.view.ReadLayout() == nil:
+		return nil
+	case e.Req.Machine() == core.MachineGuarded:
+		return s.guarded.PrefetchFor(e)
+	case e.Reply:
 		return nil
 	}
 	switch m := e.Msg.(type) {
@@ -39,14 +40,34 @@ func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
 		if s.hasCollection(e.Partition, m.Collection) {
 			return s.replica.PrefetchFollow(m)
 		}
+	case *core.Read:
+		return s.prefetchKey(m.Key, false)
 	}
-	return nil
+	return s.prefetchKey(core.KeyOf(e.Msg), true)
 }
 
-// PrefetchForNewRow is PrefetchForClient for the write of a new row.
-func (s *Shard) PrefetchForNewRow(row core.Key) core.Prefetch {
-	if s.view.ReadLayout() == nil {
+// prefetchKey returns what a request needs for its key, which may be zero.
+func (s *Shard) prefetchKey(key core.Key, writes bool) core.Prefetch {
+	if key.IsZero() || !s.view.Layouts.Owns(s.view.Self, s.view.ReadLayout().At(key.Position())) {
 		return nil
 	}
-	return s.replica.PrefetchPages(row)
+	return s.replica.PrefetchKey(key, writes)
+}
+
+// Prefetched continues the work that has waited for a job of core.Out.Prefetches.
+func (s *Shard) Prefetched(now core.Now, job core.PrefetchJob, out *core.Out) {
+	job.Done(now, out)
+	s.report(now, out)
+}
+
+// IsBackground reports whether the reads for a message should yield to those of clients.
+func IsBackground(e *core.Envelope) bool {
+	switch m := e.Msg.(type) {
+	case *core.Scan, *core.Scanned, *core.Erase, *core.Slice:
+		return true
+	case *core.List:
+		return m.Rows == nil
+	}
+	from := e.Req.Machine()
+	return from == core.MachineHandoff || from == core.MachineAntiEntropy || from == core.MachineRemoval
 }

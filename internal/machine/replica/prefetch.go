@@ -32,14 +32,15 @@ func (r *Replica) PrefetchRange(of core.RowRange, most int) core.Prefetch {
 	if rows = slices.DeleteFunc(rows, func(row core.Key) bool { return r.store.cache.has(row.Data()) }); len(rows) == 0 && err == nil {
 		return nil
 	}
-	return func(get func([]byte) ([]byte, error)) (keys [][]byte) {
+	return func(store core.Reader) {
 		if err != nil {
-			rows, _ = (&rowTrees{get: get, cache: new(pageCache)}).firstRows(p, &of, false, most)
+			rows, _ = (&rowTrees{get: store.Get, cache: new(pageCache)}).firstRows(p, &of, false, most)
 		}
+		var keys [][]byte
 		for _, row := range rows {
 			keys = append(keys, row.Data())
 		}
-		return keys
+		store.GetAll(keys, core.MaxListBytes)
 	}
 }
 
@@ -51,15 +52,30 @@ func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
 	return nil
 }
 
-// PrefetchPages returns what adding a row to the index needs.
-func (r *Replica) PrefetchPages(row core.Key) core.Prefetch {
+// PrefetchKey returns what a read or a write of a key needs.
+func (r *Replica) PrefetchKey(key core.Key, writes bool) core.Prefetch {
+	if r.IsCached(key) {
+		return nil
+	}
+	var pages core.Prefetch
+	if writes && key.IsRow() {
+		pages = r.prefetchPages(key)
+	}
+	return func(store core.Reader) {
+		if _, err := store.Get(key.Data()); pages != nil && errors.Is(err, core.ErrNotFound) {
+			pages(store)
+		}
+	}
+}
+
+// prefetchPages returns what adding a row to the index needs.
+func (r *Replica) prefetchPages(row core.Key) core.Prefetch {
 	name, entry := pageName{r.hints.partitionAt(row.Position()), rootPage}, entryOf(row.Data())
 	cached := r.cachedTrees(func(key []byte) { _, _, name.number, _ = core.ParseRowIndexKey(key) })
 	if _, _, err := cached.find(name, entry); err == nil {
 		return nil
 	}
-	return func(get func([]byte) ([]byte, error)) [][]byte {
-		_, _, _ = (&rowTrees{get: get, cache: new(pageCache)}).find(name, entry)
-		return nil
+	return func(store core.Reader) {
+		_, _, _ = (&rowTrees{get: store.Get, cache: new(pageCache)}).find(name, entry)
 	}
 }

@@ -159,6 +159,10 @@ type Out struct {
 	// Spans belong to traced requests. Those of SpansHeld end when this batch and all earlier
 	// ones are durable.
 	Spans, SpansHeld []Span
+	// Prefetches run outside the loop. A machine adds only those that PrefetchMode asks for.
+	Prefetches []PrefetchJob
+	// PrefetchMode is an input: the shell sets it, and Reset keeps it.
+	PrefetchMode PrefetchMode
 	// Failed is set if the store has failed or has an unreadable record. The node must stop,
 	// because its state is unknown.
 	Failed error
@@ -195,6 +199,8 @@ func (o *Out) Reset() {
 	clear(o.Spans)
 	clear(o.SpansHeld)
 	o.Spans, o.SpansHeld = o.Spans[:0], o.SpansHeld[:0]
+	clear(o.Prefetches)
+	o.Prefetches = o.Prefetches[:0]
 	clear(o.Ingest)
 	o.Ingest, o.Failed, o.Sync = o.Ingest[:0], nil, false
 }

@@ -71,7 +71,3 @@ func ParseReindexKey(key []byte) (p ring.Partition, ok bool) {
 	n, err := strconv.ParseUint(number, 10, 32)
 	return ring.Partition(n), found && err == nil
 }
-
-// Prefetch finds the store keys of the rows that a step will read. It reads the pages of the index that it needs with get. It
-// shares nothing with the machine that has returned it, so another goroutine can call it while the disk is slow.
-type Prefetch func(get func(key []byte) ([]byte, error)) (keys [][]byte)

@@ -1,0 +1,52 @@
+package guarded
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// PrefetchFor returns what Serve or Deliver would read from the engine for a message, or nil. The message has not been checked yet.
+func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
+	if m.view.Guard == nil || int(e.Partition) >= m.view.Guard.Partitions() {
+		return nil
+	}
+	switch q := e.Msg.(type) {
+	case *core.Prepare:
+		return m.prefetchRecords(e.Partition, q.Key)
+	case *core.Accept:
+		return m.prefetchRecords(e.Partition, q.Key)
+	case *core.Erase:
+		return m.prefetchRecords(e.Partition, q.Key)
+	case *core.Scan:
+		return m.prefetchScan(e.Partition, q.After, q.Bounded().Limit)
+	}
+	return nil
+}
+
+// prefetchRecords returns what load needs for some keys of a partition.
+func (m *Machine) prefetchRecords(p ring.Partition, keys ...core.GuardedKey) core.Prefetch {
+	var missing [][]byte
+	if _, found := m.records.tenures[p]; !found {
+		missing = append(missing, core.TenureKey(p))
+	}
+	for _, key := range keys {
+		if _, found := m.records.recent[string(key.Data())]; !found && !key.IsZero() {
+			missing = append(missing, key.Data())
+		}
+	}
+	return core.PrefetchKeys(missing...)
+}
+
+// prefetchScan returns what records.scan needs for a partition.
+func (m *Machine) prefetchScan(p ring.Partition, after core.GuardedKey, limit core.Limit) core.Prefetch {
+	if !after.IsZero() && m.view.Guard.At(after.Position()) != p {
+		return nil
+	}
+	from, to := core.GuardedRange(m.view.Guard.Range(p))
+	if !after.IsZero() {
+		from = append(slices.Clip(after.Data()), 0)
+	}
+	return m.prefetchRecords(p).Then(core.PrefetchScan(from, to, limit))
+}
