@@ -57,7 +57,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
-			"If a client of HTTP, Redis or unary gRPC calls stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
+			"If an HTTP, Redis or unary gRPC client stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
 		},
 		partOfLargeKey: {
 			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier",
@@ -154,7 +154,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		formatVote: {
 			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
-			"Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new format of messages after an upgrade.",
+			"Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new message format after an upgrade.",
 		},
 		longQueue: {
 			"long-queue", "a request that is refused as overloaded", "while its shard runs one request at a time, and has a long queue",

@@ -14,8 +14,8 @@ func (v verdicts) mustBeThere(i int, item Item) bool {
 	})
 }
 
-// isHidden reports whether the read shows something else in place of an item: "The content of the other type is hidden", and "Of two
-// puts the later one stays" in a field of a map or under a counter. Other values are siblings.
+// isHidden reports whether the read shows something else in place of an item: "The content of the other type is hidden", and "The later
+// of two puts wins" in a field of a map or under a counter. Other values are siblings.
 func (v verdicts) isHidden(typ Type, item Item) bool {
 	if v.read.Type != typ {
 		return v.read.Type != ""
