@@ -98,6 +98,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.At(now) == core.ClockRight, Known: r.found.merged,
 		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatRounds, Hides: agreed >= core.FormatRounds,
+		FreshStarts: agreed >= core.FormatRestarts,
 		Write: version.Write{
 			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},

@@ -30,6 +30,7 @@ func hiddenScenarios() []coretest.Scenario {
 		{Name: "staggered-windows", Bug: bug.YoungerExtendsOlder, Run: staggeredWindows},
 		{Name: "persist-beside-change", Bug: bug.JoinPersisted, Run: persistBesideChange},
 		{Name: "life-after-delete", Bug: bug.JoinEmptied, Run: lifeAfterDelete},
+		{Name: "two-lives-after-delete", Bug: bug.FreshLifeAlone, Run: twoLivesAfterDelete},
 		{Name: "slow-clock-extends", Bug: bug.IgnoreBirths, Run: slowClockExtends},
 		{Name: "born-in-the-future", Bug: bug.BornAfterExpiry, Run: bornInTheFuture},
 	}
@@ -224,6 +225,19 @@ func lifeAfterDelete(t *testing.T) string {
 	eu.sadd("late")
 	us.exchange(eu)
 	return us.differs(9000, "jam")
+}
+
+// Both nodes create a deleted set again, and only EU gives it a TTL.
+func twoLivesAfterDelete(t *testing.T) string {
+	us, eu := extendedSet(t)
+	us.exchange(eu)
+	us.at(60).del()
+	us.exchange(eu)
+	us.sadd("jam")
+	eu.sadd("oil")
+	eu.expire(500)
+	us.exchange(eu)
+	return us.differs(400, "jam oil until 500")
 }
 
 // A rate limiter begins a window at one node, and sets its TTL at another one, whose clock is a little behind.

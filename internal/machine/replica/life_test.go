@@ -54,7 +54,7 @@ func (o *owner) try(w core.LocalWrite) core.LocalResult {
 	o.wall++
 	w.Key, w.Wall, w.ReplaceExpired, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
-	w.Hides = o.hides
+	w.Hides, w.FreshStarts = o.hides, o.hides
 	return o.Write(w, &o.out)
 }
 

@@ -121,7 +121,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	}
 	result, code := w.Update.Apply(known, types.Stamp{
 		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered,
-		Hides: w.Hides, Unsure: !w.ReplaceExpired,
+		Hides: w.Hides, FreshStarts: w.FreshStarts, Unsure: !w.ReplaceExpired,
 	})
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}

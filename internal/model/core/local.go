@@ -43,6 +43,8 @@ type LocalWrite struct {
 	Ordered bool
 	// Hides says the same for the births of lives.
 	Hides bool
+	// FreshStarts says that the members have agreed on FormatRestarts; see version.Version.IsFreshStart.
+	FreshStarts bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node

@@ -27,10 +27,20 @@ func (w *View) NextBirth(wall int64) int64 { return max(wall, w.latestBirth(w.At
 
 // WasEmptied reports whether a set or map that is missing has lost its members before its expiry.
 func (w *View) WasEmptied() bool {
-	// The next life must then say that it never expires. Otherwise a concurrent addition to the emptied life would give
-	// the old TTL to the new life, whose members would expire although nobody has set a TTL for them.
+	// The next life must then refuse the old TTL. Otherwise a concurrent addition to the emptied life would give
+	// that TTL to the new life, whose members would expire although nobody has set a TTL for them.
 	lasts := func(l Life) bool { return l.Name.IsSetOrMap() && l.Expires > w.At }
 	return slices.ContainsFunc(w.Lives, lasts)
+}
+
+// LatestTTLChange returns the latest timestamp of the expiry versions of sets and maps, or 0.
+func (k *Key) LatestTTLChange() (latest int64) {
+	for _, l := range k.Lives {
+		if l.Name.IsSetOrMap() {
+			latest = max(latest, l.ttlSetAt)
+		}
+	}
+	return latest
 }
 
 // Links returns a link for each life that loses members in a change, and the links that these replace. Other lives may have their expiry
@@ -84,6 +94,10 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 		if v := &set.Versions[i]; v.Kind == version.Expiry && !v.IsLink() && slices.Contains(lives, v.Life) {
 			replaced = append(replaced, *v)
 		}
+	}
+	if latest := w.LatestTTLChange(); w.Hides && latest >= write.Timestamp {
+		// This node's clock is behind. A life with a fresh start would take this TTL for one of the emptied key.
+		write.Timestamp = latest + 1
 	}
 	writes := make([]version.Write, len(lives))
 	for i, name := range lives {

@@ -25,6 +25,8 @@ type Life struct {
 	HasContent   bool // false if only expiry versions and links are left
 
 	hasExpiry, hasPut bool
+	isFresh           bool  // its only expiry version is a fresh start; see version.Version.IsFreshStart
+	ttlSetAt          int64 // the latest timestamp of its expiry versions
 	linkedUntil       int64 // the timestamp of its latest link, or 0; see View.Links
 	written           int64 // the latest timestamp of its content
 }
@@ -56,6 +58,7 @@ func collect(set version.Siblings, willHide bool, room []Life) Key {
 		// life kept its own expiry, a part of the key would expire before the rest.
 		slices.SortFunc(k.Lives, func(a, b Life) int { return cmp.Or(cmp.Compare(a.began(), b.began()), cmp.Compare(a.Name, b.Name)) })
 		joinSetsAndMaps(k.Lives)
+		joinFreshLives(k.Lives)
 		joinCounters(k.Lives)
 	}
 	return k
@@ -75,6 +78,10 @@ func (k *Key) Find(name version.Life) *Life {
 // time holds, and any time wins over "never".
 func (l *Life) add(v *version.Version) {
 	isExpiry := v.Kind == version.Expiry && !v.IsLink()
+	if isExpiry {
+		l.isFresh = !l.hasExpiry && v.IsFreshStart()
+		l.ttlSetAt = max(l.ttlSetAt, v.Timestamp)
+	}
 	switch {
 	case isExpiry && !l.hasExpiry:
 		l.hasExpiry, l.Own = true, v.Expires
@@ -155,6 +162,24 @@ func firstGroup(all []Life) (n int, expires int64) {
 		group.linkedUntil = max(group.linkedUntil, l.linkedUntil)
 	}
 	return len(all), group.Expires
+}
+
+// joinFreshLives gives each life with a fresh start the expiry of the first overlapping life whose TTL is newer than the
+// TTLs of the emptied key. Otherwise half of a key that two nodes have created again would never expire.
+func joinFreshLives(all []Life) {
+	for i := range all {
+		fresh := &all[i]
+		if !fresh.isFresh {
+			continue
+		}
+		for _, other := range all {
+			overlaps := other.Expires > fresh.Born && (other.HasContent || other.linkedUntil >= fresh.Born)
+			if other.joins() && overlaps && other.ttlSetAt > fresh.ttlSetAt {
+				fresh.Expires = other.Expires
+				break
+			}
+		}
+	}
 }
 
 func (l *Life) isCounter() bool { return !l.Name.IsSetOrMap() && l.HasContent }

@@ -123,7 +123,7 @@ func (k *Key) SurplusExpiries(set version.Siblings) (past []version.Version) {
 	}
 	oldest := int64(Never)
 	for _, l := range k.Lives {
-		if l.HasContent && l.joins() {
+		if l.HasContent && (l.joins() || l.isFresh) {
 			oldest = min(oldest, l.Born)
 		}
 	}

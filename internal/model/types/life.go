@@ -47,8 +47,20 @@ func (w *writer) linkLives(ttlFollows bool) {
 	links, replaced := w.content.Links(w.set, w.stamp.ID, w.shrunk, born)
 	w.writes, w.replaced = append(w.writes, links...), append(w.replaced, replaced...)
 	if born != 0 && !ttlFollows && w.content.WasEmptied() {
-		w.writes = append(w.writes, w.stamp.expiryVersion(w.life))
+		w.refuseOldTTLs()
 	}
+}
+
+// refuseOldTTLs writes the expiry version that protects a new life from the TTLs of the emptied key.
+func (w *writer) refuseOldTTLs() {
+	never := w.stamp.expiryVersion(w.life)
+	if !w.stamp.FreshStarts {
+		// All members must compute the same expiry, and older ones know only a removed TTL, which refuses new TTLs too.
+		w.writes = append(w.writes, never)
+		return
+	}
+	never.Timestamp = w.content.LatestTTLChange()
+	w.writes = slices.Insert(w.writes, 0, never) // it gets the dot that names the life
 }
 
 // expiryVersion returns the version that gives a life the expiry of the stamp.

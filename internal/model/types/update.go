@@ -169,6 +169,8 @@ type Stamp struct {
 	Ordered bool
 	// Hides says that all members read the births of lives, and keep expired content hidden.
 	Hides bool
+	// FreshStarts says that all members know version.Version.IsFreshStart.
+	FreshStarts bool
 	// Unsure says that the clock was not compared with others. What has expired by it is not replaced.
 	Unsure bool
 }

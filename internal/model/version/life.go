@@ -74,6 +74,13 @@ func (s Siblings) CountExpiries() (n int) {
 // IsLink reports whether v is a link, with which a life that has lost members goes on extending others (expiry.View.Links).
 func (v *Version) IsLink() bool { return v.Kind == Expiry && v.Born != 0 }
 
+// IsFreshStart reports whether v is the expiry version with which a life without a TTL begins after the key was emptied
+// (expiry.View.WasEmptied). No other expiry version has the dot that names its life. Its Timestamp is that of the latest TTL
+// of the emptied lives.
+func (v *Version) IsFreshStart() bool {
+	return v.Kind == Expiry && v.Expires == 0 && v.Born == 0 && v.Life == SetOrMapLife(v.Dot)
+}
+
 // Hides reports whether expiry only hides the members, fields and shares of s. That begins with the first change under
 // core.FormatRounds.
 func (s Siblings) Hides() bool {

@@ -277,6 +277,8 @@ const (
 	JoinPersisted Bug = "join-persisted"
 	// JoinEmptied: a life that begins after a delete takes the TTL of the deleted one.
 	JoinEmptied Bug = "join-emptied"
+	// FreshLifeAlone: such a life does not take the TTL of a concurrent new life either.
+	FreshLifeAlone Bug = "fresh-life-alone"
 	// BornAfterExpiry: a life that a wrong clock has begun in the future counts as younger than the lives after its expiry.
 	BornAfterExpiry Bug = "born-after-expiry"
 	// IgnoreBirths: a node shows a life that had expired when the next one began.

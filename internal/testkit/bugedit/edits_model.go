@@ -28,6 +28,7 @@ func modelEdits() packageEdits {
 		},
 		"internal/model/expiry": {
 			{bug.JoinEmptied, "View.WasEmptied", atStart("return false")},
+			{bug.FreshLifeAlone, "collect", skip("joinFreshLives")},
 			{bug.NoLinks, "View.Links", atStart("return nil, nil")},
 			{bug.ReplaceEnds, "KeepExpiries", atStart("return set")},
 			{bug.LivesExpireAlone, "collect", skip("if k.Hides")},

@@ -100,7 +100,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
 		bug.ReplaceHidden, bug.DropHidden, bug.RemovalSkipsHidden, bug.VoidOtherLives, bug.ShareChangesLife, bug.ContinueOlderShare,
 		bug.EvictOldest, bug.EvictDeletes, bug.LivesExpireAlone, bug.JoinOnlyFirst, bug.NoLinks, bug.YoungerExtendsOlder,
-		bug.JoinPersisted, bug.JoinEmptied, bug.IgnoreBirths, bug.BornAfterExpiry, bug.RemoveLivesUncompared,
+		bug.JoinPersisted, bug.JoinEmptied, bug.FreshLifeAlone, bug.IgnoreBirths, bug.BornAfterExpiry, bug.RemoveLivesUncompared,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.TieAllowsShortTTL, bug.TieDecidesExpiry, bug.TrustTiedClock,
