@@ -5625,10 +5625,14 @@ type Scan struct {
 	// Database is that of the keys, or 0 for all.
 	Database uint32 `protobuf:"varint,4,opt,name=database,proto3" json:"database,omitempty"`
 	// Prefix, data, keys and bytes are the same as in List.
-	Prefix        []byte `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Data          bool   `protobuf:"varint,6,opt,name=data,proto3" json:"data,omitempty"`
-	Keys          uint32 `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`
-	Bytes         uint32 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Prefix []byte `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Data   bool   `protobuf:"varint,6,opt,name=data,proto3" json:"data,omitempty"`
+	Keys   uint32 `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`
+	Bytes  uint32 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Spans limits the scan to parts of the partition, as in BucketAsk. It needs format 20.
+	Spans []uint32 `protobuf:"varint,9,rep,packed,name=spans,proto3" json:"spans,omitempty"`
+	// Parts asks for the hash tree's sums over so many equal parts of each span, instead of states.
+	Parts         uint32 `protobuf:"varint,10,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5719,6 +5723,20 @@ func (x *Scan) GetBytes() uint32 {
 	return 0
 }
 
+func (x *Scan) GetSpans() []uint32 {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *Scan) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
 // Scanned answers a Scan.
 type Scanned struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5728,8 +5746,11 @@ type Scanned struct {
 	ThroughDatabase uint32 `protobuf:"varint,3,opt,name=through_database,json=throughDatabase,proto3" json:"through_database,omitempty"`
 	Through         []byte `protobuf:"bytes,4,opt,name=through,proto3" json:"through,omitempty"`
 	Done            bool   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Cells answers a scan with parts. It has the depth of the owner's tree, and no cells if that tree
+	// is not ready or not deep enough.
+	Cells         *CellsReply `protobuf:"bytes,6,opt,name=cells,proto3" json:"cells,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Scanned) Reset() {
@@ -5795,6 +5816,13 @@ func (x *Scanned) GetDone() bool {
 		return x.Done
 	}
 	return false
+}
+
+func (x *Scanned) GetCells() *CellsReply {
+	if x != nil {
+		return x.Cells
+	}
+	return nil
 }
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
@@ -7788,7 +7816,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
-	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\xe1\x01\n" +
+	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\x8d\x02\n" +
 	"\x04Scan\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12%\n" +
 	"\x0eafter_database\x18\x02 \x01(\rR\rafterDatabase\x12\x14\n" +
@@ -7797,13 +7825,17 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06prefix\x18\x05 \x01(\fR\x06prefix\x12\x12\n" +
 	"\x04data\x18\x06 \x01(\bR\x04data\x12\x12\n" +
 	"\x04keys\x18\a \x01(\rR\x04keys\x12\x14\n" +
-	"\x05bytes\x18\b \x01(\rR\x05bytes\"\xa8\x01\n" +
+	"\x05bytes\x18\b \x01(\rR\x05bytes\x12\x14\n" +
+	"\x05spans\x18\t \x03(\rR\x05spans\x12\x14\n" +
+	"\x05parts\x18\n" +
+	" \x01(\rR\x05parts\"\xd5\x01\n" +
 	"\aScanned\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x120\n" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
 	"\x10through_database\x18\x03 \x01(\rR\x0fthroughDatabase\x12\x18\n" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
-	"\x04done\x18\x05 \x01(\bR\x04done\"\x9b\x01\n" +
+	"\x04done\x18\x05 \x01(\bR\x04done\x12+\n" +
+	"\x05cells\x18\x06 \x01(\v2\x15.dynamo.v1.CellsReplyR\x05cells\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
@@ -8213,33 +8245,34 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	57, // 73: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
 	57, // 74: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
 	65, // 75: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	68, // 76: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	68, // 77: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	68, // 78: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	68, // 79: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 80: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	72, // 81: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	72, // 82: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	76, // 83: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 84: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	74, // 85: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	75, // 86: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	73, // 87: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 88: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 89: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 90: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	77, // 91: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 92: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 93: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 94: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 95: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 96: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 97: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	97, // [97:98] is the sub-list for method output_type
-	96, // [96:97] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	27, // 76: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	68, // 77: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	68, // 78: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	68, // 79: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	68, // 80: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 81: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	72, // 82: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	72, // 83: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	76, // 84: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 85: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	74, // 86: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	75, // 87: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	73, // 88: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 89: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 90: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 91: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	77, // 92: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 93: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 94: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 95: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 96: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 97: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 98: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	98, // [98:99] is the sub-list for method output_type
+	97, // [97:98] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }

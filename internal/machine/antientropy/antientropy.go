@@ -75,9 +75,11 @@ type Config struct {
 	Interval time.Duration
 	// ScrubInterval is the time in which each partition is scrubbed once; 0: never.
 	ScrubInterval time.Duration
-	Retry         backoff.Policy
-	Seed          uint64
-	Buckets       []time.Duration // bounds of the histogram of durations; empty: no histogram
+	// OnScrub is called with each partition whose turn has come, for its guarded keys. It may be nil.
+	OnScrub func(ring.Partition)
+	Retry   backoff.Policy
+	Seed    uint64
+	Buckets []time.Duration // bounds of the histogram of durations; empty: no histogram
 }
 
 // AntiEntropy compares and repairs the partitions of one shard.

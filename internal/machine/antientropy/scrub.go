@@ -46,6 +46,9 @@ func (a *AntiEntropy) advanceScrubbing() {
 func (a *AntiEntropy) scrubIfDue(now core.Now) {
 	if now.Mono >= a.scrub.due && a.local.Trees().Building == 0 {
 		a.local.Scrub(ring.Partition(a.scrub.next))
+		if a.config.OnScrub != nil {
+			a.config.OnScrub(ring.Partition(a.scrub.next))
+		}
 		a.advanceScrubbing()
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -63,7 +64,7 @@ func (m *Machine) load(key core.GuardedKey, out *core.Out) (v vote, votes bool) 
 		return v, false
 	}
 	if v.record, v.batch, votes = m.records.record(key, out); v.since != v.tenure.since {
-		v.record = record{since: v.tenure.since}
+		v.record = record{since: v.tenure.since, indexed: v.indexed}
 	}
 	return v, votes
 }
@@ -120,7 +121,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		invariant.Require(q.Last > v.highest(), "an owner promises only higher ballots than before")
 		v.promised = q.Last
 		m.saveClock(now, out)
-		promiseBatch := m.records.replace(q.Key, v.state, v.encode(), out)
+		promiseBatch := m.putRecord(q.Key, v.state, &v.record, out)
 
 		// The answer waits until the promise is durable. After a power loss this owner would otherwise accept a
 		// lower ballot, and two writes with the same condition could both win.
@@ -166,7 +167,8 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 	invariant.Check(m.view.Guard.Owns(m.disk(), m.view.Guard.At(s.Key.Position())), "only a disk that the guard names stores a state")
 	old := r.state
 	promised := r.promised
-	began := headOf(s.State).began
+	head := headOf(s.State)
+	began := head.began
 	age := s.Lived
 	if began == headOf(old).began {
 		// Each round accepts the value again, even if its writes fail. If that reset the age, a lock for which other
@@ -175,11 +177,14 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 	}
 	*r = record{
 		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
-		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State,
+		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, indexed: r.indexed,
+	}
+	if !head.value.Exists() && m.hasIndexes() {
+		r.ages, r.born = true, m.clockAt(now).Run
 	}
 	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")
 	m.saveClock(now, out)
-	return m.records.replace(s.Key, old, r.encode(), out)
+	return m.putRecord(s.Key, old, r, out)
 }
 
 // erase removes a record with an empty state that all owners have. Its promise stays, for the whole partition.
@@ -190,7 +195,7 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 	}
 	m.keepPromise(e.Partition, &v, out)
 	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
-	m.records.put(q.Key.Data(), nil, out)
+	m.removeRecord(q.Key, &v.record, out)
 	m.counters.Erased++
 }
 
@@ -258,13 +263,19 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		m.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return
 	}
+	if q.Parts != 0 && m.awaitsTree(e.Partition) {
+		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
+		return
+	}
 	answer := &core.Scanned{Disk: m.view.Acceptor}
-	first, last := g.Range(e.Partition)
-	answer.Through = m.records.scan(first, last, q.After, q.Bounded().Limit, out, func(key core.GuardedKey, r record) {
-		wanted := (q.Database == 0 || key.Database() == q.Database) && bytes.HasPrefix(key.Bytes(), q.Prefix)
+	if q.Parts != 0 {
+		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
+	}
+	ranges, limit := m.planScan(e.Partition, q)
+	answer.Through = m.records.scanRanges(ranges, limit, out, func(key core.GuardedKey, r record) {
 		pending := r.promised > r.accepted && m.view.Agreed >= core.FormatLines
 		isBlank := r.accepted == 0 && !pending
-		if !wanted || isBlank || r.since != t.since && !salvages {
+		if isBlank || r.since != t.since && !salvages {
 			return
 		}
 		if !q.Data {
@@ -274,6 +285,27 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	})
 	answer.Done = answer.Through.IsZero()
 	m.reply(now, e, answer, m.scannedBatch(), out)
+}
+
+// planScan returns the records that the answer to a Scan needs.
+func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []core.KeyRange, limit core.Limit) {
+	if q.Parts != 0 {
+		return nil, limit
+	}
+	spans := q.Spans
+	if len(spans) == 0 {
+		spans = wholePartition()
+	}
+	first, last := m.view.Guard.Range(p)
+	for _, s := range spans {
+		from, to := merkle.Span(s).Positions(uint64(first), uint64(last))
+		if r := rangeAfter(ring.Position(from), ring.Position(to), q.After); bytes.Compare(r.From, r.To) < 0 {
+			ranges = append(ranges, r)
+		}
+	}
+	limit = q.Bounded().Limit
+	limit.Only = core.KeyFilter{Prefix: string(q.Prefix), Database: q.Database}
+	return ranges, limit
 }
 
 // scannedBatch returns the batch that must be durable before the answer to a scan, or 0.

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -20,15 +21,20 @@ const (
 	// comparePause is the pause after a page for which too few owners have answered.
 	comparePause = time.Second
 
+	// treePause is how often catch-up looks whether a hash tree is ready.
+	treePause = 100 * time.Millisecond
+
 	// compareTries gives owners as long for a page as for a question that was repeated so often. No client waits for it.
 	compareTries = 2
 )
 
 // catchUp gives an owner the writes that it has missed. One pass over the partitions counts the keys of which other owners
-// have a newer value. If there are any, a second pass starts a round for each, and a third one counts again.
+// have a newer value. If there are any, a second pass starts a round for each, and a third one counts again. Each pass reads
+// only where the hash trees differ.
 type catchUp struct {
 	pager
 	at    position
+	left  differences // in that partition; empty before its first page
 	stage stage
 	bytes int // that this pass has read
 
@@ -59,6 +65,7 @@ func (c *catchUp) restart(now core.Now, away bool) {
 func (c *catchUp) planPass(now core.Now, s stage, delay time.Duration) {
 	c.pause(now, delay)
 	c.at, c.stage, c.bytes, c.counted = position{partition: ring.Partition(c.m.config.Shard)}, s, 0, 0
+	c.left = differences{}
 }
 
 // isIdle reports whether the next page must wait for something else than time. While owners change, the new ones copy instead.
@@ -102,15 +109,34 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 		c.endPass(now)
 		return
 	}
-	question := &core.Scan{Guard: g.Name, After: c.at.after}
-	if c.stage == repairing {
-		question.Limit.Keys = repairKeys
+	if m.awaitsTree(c.at.partition) {
+		c.pause(now, treePause)
+		return
 	}
-	c.partition, question.ListOptions = c.at.partition, question.Bounded()
+	c.partition = c.at.partition
 	c.reset(c.at.after)
 	m.start(c)
-	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, question, core.MaxListBytes, compareTries, out))
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, c.question(), core.MaxListBytes, compareTries, out))
 	c.settle(now, out)
+}
+
+// question returns the question for the next page.
+func (c *catchUp) question() *core.Scan {
+	q := &core.Scan{Guard: c.m.view.Guard.Name, After: c.at.after}
+	if c.stage == repairing {
+		q.Limit.Keys = repairKeys
+	}
+	q.ListOptions = q.Bounded()
+	if !c.m.hasIndexes() {
+		c.left = differences{toRead: wholePartition()}
+		return q
+	}
+	if c.left.isEmpty() {
+		c.left = differences{toDivide: wholePartition()}
+	}
+	spans, parts := c.left.next()
+	q.Spans, q.Parts = spans, uint8(parts)
+	return q
 }
 
 // skips reports whether the pass has nothing to do in a partition. With one or two owners, each has all decided values.
@@ -159,6 +185,13 @@ func (c *catchUp) compare(now core.Now, out *core.Out) {
 	m := c.m
 	m.end(&c.ticket)
 	keys, cost := c.missed(out)
+	if spans, parts := c.left.next(); parts != 0 {
+		cells, depth := m.sums(c.partition, spans, parts)
+		c.left.divide(treeSums{cells, depth}, c.sums)
+		cost += len(cells) * merkle.CellBytes
+	} else if c.through.IsZero() {
+		c.left.finishReading()
+	}
 	if c.stage == repairing {
 		c.repair(now, keys, out)
 	} else {
@@ -169,7 +202,7 @@ func (c *catchUp) compare(now core.Now, out *core.Out) {
 		m.pool.Release(now.Mono, &c.slot)
 	}
 	c.bytes, c.at.after, c.states = c.bytes+cost, c.through, nil
-	if c.through.IsZero() {
+	if c.left.isEmpty() {
 		c.at.partition += ring.Partition(m.config.Shards)
 	}
 }
@@ -198,7 +231,7 @@ func (c *catchUp) repair(now core.Now, keys []core.GuardedKey, out *core.Out) {
 
 // countKeys counts the missed keys of a page. After the last page, the sum replaces the partition's earlier number.
 func (c *catchUp) countKeys(n int) {
-	if c.counted += n; !c.through.IsZero() {
+	if c.counted += n; !c.left.isEmpty() {
 		return
 	}
 	if c.counted == 0 && c.lacks[c.partition] == 0 {

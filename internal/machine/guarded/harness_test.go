@@ -30,6 +30,7 @@ type cluster struct {
 	starts  uint64
 	key     string
 	sent    int           // messages to other nodes
+	reads   int           // records that all nodes have read
 	compare time.Duration // Config.CompareInterval from the next restart on
 }
 
@@ -94,8 +95,8 @@ func (c *cluster) restart(name id.Node) {
 	n := c.nodes[name]
 	n.store.Crash()
 	c.starts++
-	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare}
-	n.Machine = New(config, n.store, n, new(admission.SlotPool))
+	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare, JournalBytes: 4096}
+	n.Machine = New(config, countingStore{n.store, &c.reads}, n, new(admission.SlotPool))
 	stored, err := core.LoadVoteClock(n.store)
 	if err != nil {
 		c.t.Fatal(err)
@@ -164,11 +165,14 @@ func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 	now := core.Now{Mono: c.Now, Wall: c.Now + n.skew}
 	input(now, out)
 	for {
-		if out.Failed != nil || len(out.Writes) > 0 && !out.Sync {
+		hasVotes := slices.ContainsFunc(out.Writes, func(w core.Write) bool { return !core.IsGuardedIndexKey(w.Key) })
+		if out.Failed != nil || hasVotes && !out.Sync {
 			c.t.Fatalf("%v has failed with %v, or writes without a sync", name, out.Failed)
 		}
 		for _, w := range out.Writes {
-			n.freed += w.Frees - len(w.Value)
+			if !core.IsGuardedIndexKey(w.Key) {
+				n.freed += w.Frees - len(w.Value)
+			}
 		}
 		for _, r := range out.Replies {
 			*r.Request.To.(*reply) = reply(r.Result)

@@ -30,7 +30,7 @@ func needsWallClock(v *core.GuardedValue) bool { return v.Expires != 0 && v.TTL 
 
 // lived returns the age of the value in a record, or 0 if it has no TTL.
 func (m *Machine) lived(now core.Now, r *record) time.Duration {
-	if !r.ages {
+	if !r.ages || headOf(r.state).began == 0 {
 		return 0
 	}
 	return max(0, m.clockAt(now).Run-r.born)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -28,6 +29,8 @@ type Config struct {
 	PeerTimeout   time.Duration // for the first try of a question
 	// CompareInterval is the shortest pause between two searches for missed writes; 0: there are none.
 	CompareInterval time.Duration
+	// JournalBytes and SmallTreeKeys are as in forest.Config.
+	JournalBytes, SmallTreeKeys int
 	// MaxRunning limits the requests of clients that run at a time, so that tests can make them wait. 0 means the default.
 	MaxRunning int
 	// Served gets the traffic of the requests that end. It may be nil.
@@ -81,10 +84,13 @@ type Machine struct {
 
 	// The owner.
 	records records
+	trees   *forest.Forest
+	indexer indexer
 	scans   []waitingScan
 	damaged uint64 // see core.GuardedReport
 	copier  copier
 	sweeper sweeper
+	due     dueSweeper
 	catchUp catchUp
 	clock   voteClock
 
@@ -106,9 +112,12 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		records:  newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
+	m.indexer.m, m.due.m = m, m
+	m.trees = m.newForest(store)
 	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
 	m.catchUp.restart(core.Now{}, true)
 	m.sweeper.restart(sweepPause)
+	m.due.restart(duePause)
 	return m
 }
 
@@ -127,17 +136,23 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.catchUp.restart(now, true)
 	}
 	m.updateContacts(before)
-	if v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor {
+	sameOwners := v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor
+	if !sameOwners || v.Agreed != before.Agreed {
+		m.planTrees()
+	}
+	if sameOwners {
 		return
 	}
 	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
 		for _, key := range m.records.damaged {
 			m.records.put(key, nil, out)
 		}
+		m.repairIndexes(core.Damage{Keys: m.records.damaged}, out)
 		m.records.damaged, m.damaged = nil, 0
 	}
 	clear(m.promises)
 	m.pool.Release(now.Mono, &m.sweeper.slot)
+	m.pool.Release(now.Mono, &m.due.slot)
 	m.copier.restart(now, out)
 	m.catchUp.restart(now, false)
 	m.endStep(now, out)
@@ -205,6 +220,7 @@ func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 			m.records.get(key, out) // it may have been written again
 		}
 	}
+	m.repairIndexes(d, out)
 	if d.More && m.view.Guard != nil && m.damaged == 0 {
 		m.damaged = m.view.Acceptor
 	}
@@ -218,7 +234,9 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 		t.current().due = core.Never
 		t.wake(now, out)
 	}
+	m.indexer.tick(now, out)
 	m.copier.tick(now, out)
+	m.due.tick(now, out)
 	m.sweeper.tick(now, out)
 	m.catchUp.tick(now, out)
 	m.tickClock(now, out)
@@ -228,6 +246,7 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 // Next returns when Tick is due, or core.Never.
 func (m *Machine) Next() time.Duration {
 	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep(), m.limiter.Due())
+	at = min(at, m.indexer.nextStep(), m.due.nextStep())
 	if t := m.nextTask(); t != nil {
 		at = min(at, t.current().due)
 	}
@@ -258,7 +277,10 @@ func (m *Machine) Serial() uint64 { return m.serial }
 func (m *Machine) ProposesForPeers() bool { return m.forPeers > 0 }
 
 // EndBatch ends a drain.
-func (m *Machine) EndBatch() { m.records.batch++ }
+func (m *Machine) EndBatch() {
+	m.records.batch++
+	m.trees.EndBatch()
+}
 
 // Report returns what Control must know.
 func (m *Machine) Report(now core.Now) core.GuardedReport {

@@ -112,7 +112,7 @@ func TestExpiredKeyIsErasedAndVersionsGoOn(t *testing.T) {
 	before := c.set("abc", x)
 	c.run("abc", 6*time.Minute)
 	for _, name := range each("abc") {
-		if n := c.nodes[name].store.Len(); n != 2 {
+		if n := c.countRecords(name, isNoTree); n != 2 {
 			t.Errorf("%v has %d records; want only those of the partition and the clock", name, n)
 		}
 		c.restart(name)
@@ -228,8 +228,8 @@ func TestOwnerCatchesUp(t *testing.T) {
 		t.Errorf("without space c reports %+v; want %d keys", lag(), keys)
 	}
 	c.nodes["c"].full = false
-	if c.run("abc", time.Minute); lag() != (core.Lag{}) || c.nodes["c"].store.Len() != keys+1 {
-		t.Errorf("c reports %+v, and has %d records", lag(), c.nodes["c"].store.Len())
+	if c.run("abc", time.Minute); lag() != (core.Lag{}) || c.countRecords("c", core.IsGuardedKey) != keys {
+		t.Errorf("c reports %+v, and has %d records", lag(), c.countRecords("c", core.IsGuardedKey))
 	}
 }
 

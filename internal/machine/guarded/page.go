@@ -18,6 +18,7 @@ type page struct {
 	onAnswer func(core.Now, *core.Out) // is called after each answer, and after each message that was not sent
 	after    core.GuardedKey
 	states   map[id.Node][]core.AcceptedState // of each answer, in the order of their keys
+	sums     []treeSums                       // of each answer of another node
 	through  core.GuardedKey                  // the last key that all answers cover; zero: the rest of the partition
 }
 
@@ -26,6 +27,7 @@ func (p *page) reset(after core.GuardedKey) {
 	p.after = after
 	p.states = map[id.Node][]core.AcceptedState{}
 	p.through = core.GuardedKey{}
+	p.sums = nil
 }
 
 func (p *page) deliver(now core.Now, e *core.Envelope, out *core.Out) {
@@ -55,6 +57,9 @@ func (p *page) take(e *core.Envelope, out *core.Out) {
 		v.answer = granted
 		v.disk = a.Disk
 		p.states[e.From] = a.States
+		if e.From != p.m.config.Self {
+			p.sums = append(p.sums, treeSums{a.Cells, a.Depth})
+		}
 		if !a.Done && (p.through.IsZero() || a.Through.Compare(p.through) < 0) {
 			p.through = a.Through
 		}

@@ -1,8 +1,6 @@
 package guarded
 
 import (
-	"slices"
-
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -20,7 +18,15 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 	case *core.Erase:
 		return m.prefetchRecords(e.Partition, q.Key)
 	case *core.Scan:
-		return m.prefetchScan(e.Partition, q.After, q.Bounded().Limit)
+		return m.prefetchRecords(e.Partition).Then(core.PrefetchRanges(m.planScan(e.Partition, q)))
+	case *core.Scanned:
+		if t := m.tasks[e.Req]; t == &m.copier || t == &m.catchUp { // they compare each state with this node's record
+			keys := make([]core.GuardedKey, len(q.States))
+			for i := range q.States {
+				keys[i] = q.States[i].Key
+			}
+			return m.prefetchRecords(e.Partition, keys...)
+		}
 	}
 	return nil
 }
@@ -41,12 +47,7 @@ func (m *Machine) prefetchRecords(p ring.Partition, keys ...core.GuardedKey) cor
 
 // prefetchScan returns what records.scan needs for a partition.
 func (m *Machine) prefetchScan(p ring.Partition, after core.GuardedKey, limit core.Limit) core.Prefetch {
-	if !after.IsZero() && m.view.Guard.At(after.Position()) != p {
-		return nil
-	}
-	from, to := core.GuardedRange(m.view.Guard.Range(p))
-	if !after.IsZero() {
-		from = append(slices.Clip(after.Data()), 0)
-	}
-	return m.prefetchRecords(p).Then(core.PrefetchScan(from, to, limit))
+	first, last := m.view.Guard.Range(p)
+	r := rangeAfter(first, last, after)
+	return m.prefetchRecords(p).Then(core.PrefetchScan(r.From, r.To, limit))
 }

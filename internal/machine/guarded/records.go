@@ -1,8 +1,10 @@
 package guarded
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -21,9 +23,13 @@ type record struct {
 	start  uint64
 	stored time.Duration
 	// born is the core.VoteClock.Run at which the value had the age 0, if ages says that it has a TTL. It may be negative.
+	// Without a value, it is when the state was stored, if the node had a due index.
 	ages  bool
 	born  time.Duration
 	state []byte
+
+	// indexed is what the indexes have for the key, even if its record is void. It is not encoded, and scans do not set it.
+	indexed indexed
 }
 
 // encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
@@ -229,6 +235,7 @@ func (s *records) record(key core.GuardedKey, out *core.Out) (r record, batch ui
 		return r, batch, ok
 	}
 	r, err := decodeRecord(value)
+	r.indexed = r.index()
 	return r, batch, !fail(err, out)
 }
 
@@ -258,18 +265,48 @@ func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
 // scan calls f with the records at the positions first to last that follow a key, up to the limit. It may miss writes that
 // are not durable. through is the last key that it has read, or zero if no more follow.
 func (s *records) scan(first, last ring.Position, after core.GuardedKey, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+	return s.scanRange(rangeAfter(first, last, after), limit, out, f)
+}
+
+// rangeAfter returns the range of the records at the positions first to last that follow a key. From may be behind To.
+func rangeAfter(first, last ring.Position, after core.GuardedKey) core.KeyRange {
 	from, to := core.GuardedRange(first, last)
-	if !after.IsZero() {
+	if bytes.Compare(after.Data(), from) >= 0 {
 		from = append(slices.Clip(after.Data()), 0)
 	}
+	return core.KeyRange{From: from, To: to}
+}
+
+// scanRanges is scan for ascending ranges of store keys, which share the limit.
+func (s *records) scanRanges(ranges []core.KeyRange, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+	var last core.GuardedKey
+	for i := 0; i < len(ranges) && through.IsZero(); i++ {
+		if limit.Keys <= 0 || limit.Bytes <= 0 {
+			return last
+		}
+		through = s.scanRange(ranges[i], limit, out, func(key core.GuardedKey, r record) {
+			last = key
+			limit.Keys--
+			limit.Bytes -= len(key.Data()) + len(r.state)
+			f(key, r)
+		})
+	}
+	return through
+}
+
+func (s *records) scanRange(keys core.KeyRange, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+	from, to := keys.From, keys.To
 	for from != nil && through.IsZero() && out.Failed == nil { // a scan may find only damaged records
 		var err error
 		from, err = s.base.Scan(from, to, limit, func(key, value []byte) bool {
+			through = core.GuardedKeyAt(key)
+			if !limit.Only.Matches(key) {
+				return true
+			}
 			r, err := decodeRecord(value)
 			if fail(err, out) {
 				return false
 			}
-			through = core.GuardedKeyAt(key)
 			f(through, r)
 			return true
 		})
@@ -279,4 +316,35 @@ func (s *records) scan(first, last ring.Position, after core.GuardedKey, limit c
 		return core.GuardedKey{}
 	}
 	return through
+}
+
+// scanLatest calls f with the records in [from, next), including the writes that are not durable. next is nil if it has reached to.
+func (s *records) scanLatest(from, to []byte, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (next []byte) {
+	values := map[string][]byte{}
+	next, err := s.base.Scan(from, to, limit, func(key, value []byte) bool {
+		values[string(key)] = value
+		return true
+	})
+	if fail(err, out) {
+		return nil
+	}
+	if next != nil {
+		to = next
+	}
+	for i := len(s.order) - 1; i >= 0 && s.order[i].batch > s.synced; i-- {
+		if key := s.order[i].key; key >= string(from) && key < string(to) {
+			values[key] = s.recent[key].value
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if values[key] == nil {
+			continue // its removal is pending
+		}
+		r, err := decodeRecord(values[key])
+		if fail(err, out) {
+			return nil
+		}
+		f(core.GuardedKeyAt([]byte(key)), r)
+	}
+	return next
 }

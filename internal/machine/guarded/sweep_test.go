@@ -3,6 +3,8 @@ package guarded
 import (
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // The sweeper stands still while the owners change. This time must not lengthen the pause after its pass.
@@ -15,15 +17,14 @@ func TestLongChangeOfOwnersDoesNotDelayTheNextSweep(t *testing.T) {
 	}
 	c.run(names, time.Second)
 
-	store := c.nodes["a"].store
-	before := store.Len()
+	before := c.countRecords("a", core.IsGuardedKey)
 	c.key = "expires"
 	x := value("x")
 	x.Expires = int64(c.Now + 5*time.Second)
-	if c.set("abc", x); store.Len() != before+1 {
-		t.Fatalf("a has %d records after the write; want %d", store.Len(), before+1)
+	if c.set("abc", x); c.countRecords("a", core.IsGuardedKey) != before+1 {
+		t.Fatalf("a has %d records after the write; want %d", c.countRecords("a", core.IsGuardedKey), before+1)
 	}
-	if c.run(names, 6*time.Minute); store.Len() != before {
-		t.Errorf("a has %d records six minutes after the write of a key that expires; want %d", store.Len(), before)
+	if c.run(names, 6*time.Minute); c.countRecords("a", core.IsGuardedKey) != before {
+		t.Errorf("a has %d records six minutes after the write of a key that expires; want %d", c.countRecords("a", core.IsGuardedKey), before)
 	}
 }

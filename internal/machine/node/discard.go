@@ -56,6 +56,9 @@ func planDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 	if lost.Overlaps(core.AllJournals()) { // the rest would be a journal with a gap
 		d.Lost = lost.With(core.AllJournals())
 	}
+	if lost.Overlaps(core.AllGuardedJournals()) {
+		d.Lost = d.Lost.With(core.AllGuardedJournals())
+	}
 	for p := range ring.Partition(l.Partitions()) {
 		d.planPartition(l, p)
 	}
@@ -74,6 +77,9 @@ func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
 	}
 	if data || d.Lost.Overlaps(core.AllJournals()) {
 		remove(core.TreeKey(p))
+	}
+	if d.Lost.Overlaps(core.GuardedRange(l.Range(p))) || d.Lost.Overlaps(core.AllGuardedIndexes()) {
+		remove(core.GuardedTrees.TreeKey(p)) // the due index is built with it
 	}
 	if d.Lost.Overlaps(core.HintRange(l.Range(p))) {
 		d.Hints = append(d.Hints, p)

@@ -36,7 +36,7 @@ func (s *Salvage) Discard(d core.Discarded) (core.Lost, error) {
 	case slices.ContainsFunc(state.Members, func(m core.Member) bool { return m.ID != s.Self && m.State != core.Left }):
 		return nil, errors.New("the damage is among the node's records of its cluster, which cannot be salvaged while it has other members; replace its disk")
 	}
-	return d.Lost.With(core.AllJournals()), nil // Restore does the rest, when it has put the control records back
+	return d.Lost.With(core.AllJournals()).With(core.AllGuardedIndexes()), nil // Restore does the rest, when it has put the control records back
 }
 
 // unfill stores the consequences of a loss, and returns the ranges to remove.
@@ -79,7 +79,17 @@ func (s *Salvage) Restore(d core.Discarded, count *Salvaged) error {
 		return err
 	}
 	// The disk has lost its vote, so these records count only if an operator accepts the loss of a majority.
-	return eachGuarded(d, s.putIfMissing(&count.Guarded))
+	put := s.putIfMissing(&count.Guarded)
+	treeRemoved := map[ring.Partition]bool{}
+	return eachGuarded(d, func(key, value []byte) error {
+		if p := state.Layouts.Reading().At(core.DataPosition(key)); !treeRemoved[p] {
+			treeRemoved[p] = true
+			if err := s.Commit(core.Write{Key: core.GuardedTrees.TreeKey(p), Delete: true}); err != nil {
+				return err
+			}
+		}
+		return put(key, value)
+	})
 }
 
 // restoreControl completes Discard, if control records were among the damage.

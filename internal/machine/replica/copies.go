@@ -28,7 +28,7 @@ func (*Replica) Prepare(item core.Item) core.Copy {
 // If the records of these keys have ingestBytes or more, they go to out.Ingest. The step must then be the last one of its
 // batch, and they are durable when Ingested is called. So an ingest only adds keys, and hides no write.
 func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool) {
-	r.buildBefore(copies, out)
+	r.trees.BuildBefore(len(copies), copies[len(copies)-1].Key, out)
 	r.rows.holding = true
 	defer func() {
 		r.rows.holding = false
@@ -80,12 +80,8 @@ func (r *Replica) isNew(c *core.Copy, own []keyedRecord) bool {
 // index of rows. Such an entry does no harm if a crash loses its record.
 func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 	invariant.Require(len(out.Ingest) == 0, "a batch has one ingest")
-	r.ingested = r.trees.partitionAt(copies[0].Key.Position())
-	if pt := r.trees.find(r.ingested); pt != nil {
-		// The tree is not saved until the ingest is durable. After a crash it could otherwise have keys that the store
-		// has lost, and peers with an equal tree would never send them.
-		pt.ingesting = true
-	}
+	r.ingested = r.trees.PartitionAt(copies[0].Key.Position())
+	r.trees.BeginIngest(r.ingested)
 	for _, c := range copies {
 		dataKey := c.Key.Data()
 		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
@@ -103,12 +99,4 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 }
 
 // Ingested must be called when the latest ingest is durable. It saves the tree of its partition again.
-func (r *Replica) Ingested(out *core.Out) {
-	pt := r.trees.find(r.ingested)
-	if pt == nil {
-		return
-	}
-	if pt.ingesting = false; pt.saved == savedNone && r.mayJournal(pt) && pt.isWorthSaving() {
-		r.writeCheckpoint(r.ingested, pt, out)
-	}
-}
+func (r *Replica) Ingested(out *core.Out) { r.trees.EndIngest(r.ingested, out) }

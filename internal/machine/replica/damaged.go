@@ -16,14 +16,11 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 		r.checkEverything(out)
 	}
 	for _, key := range d.Keys {
-		if r.rewriteCached(key, out) {
+		if r.rewriteCached(key, out) || r.trees.HandleLostJournal(key, out) {
 			continue
 		}
-		switch journal, isJournal := core.ParseJournalKey(key); {
-		case isJournal && journal.Shards == r.config.Shards && journal.Shard == r.config.Shard:
-			r.distrustTrees(out)
-			out.Writes = append(out.Writes, core.Write{Key: key, Delete: true}) // or the engine would report it again
-		case core.IsDataKey(key) && r.trees.find(r.trees.partitionAt(core.DataPosition(key))) != nil,
+		switch {
+		case core.IsDataKey(key) && r.trees.InShard(r.trees.PartitionAt(core.DataPosition(key))),
 			core.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(core.DataPosition(key)), r.config):
 			r.load(key, out)
 		case core.IsDueKey(key):
@@ -44,7 +41,7 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 		return false
 	}
 	if core.IsDataKey(key) {
-		r.rebuildTree(r.trees.partitionAt(core.DataPosition(key))) // a scan for the tree may have skipped the record
+		r.trees.Rebuild(r.trees.PartitionAt(core.DataPosition(key))) // a scan for the tree may have skipped the record
 	}
 	if batch != 0 {
 		return true
@@ -63,7 +60,7 @@ func (r *Replica) checkEverything(out *core.Out) {
 	for _, key := range r.store.keysInMemory() {
 		r.rewriteCached(key, out)
 	}
-	r.distrustTrees(out)
+	r.trees.DistrustAll(out)
 	r.rebuildDue(out)
 	for p := r.config.Shard; p < r.hints.partitions() && out.Failed == nil; p += r.config.Shards {
 		if r.hasRows(ring.Partition(p)) {
@@ -80,15 +77,6 @@ func (r *Replica) hasRows(p ring.Partition) bool {
 	_, rootErr := r.store.base.Get(core.RowIndexKey(p, core.RowPage, rootPage))
 	_, countErr := r.store.base.Get(core.RowIndexKey(p, core.RowCount))
 	return r.rows.arrivals[p] != nil || !errors.Is(rootErr, core.ErrNotFound) || !errors.Is(countErr, core.ErrNotFound)
-}
-
-// distrustTrees removes all saved trees, and builds all trees again. They may count lost records, or lack a part of the journal.
-func (r *Replica) distrustTrees(out *core.Out) {
-	for i := range r.trees.partitions {
-		p, pt := r.trees.at(i)
-		pt.removeSaved(p, out)
-		r.rebuildTree(p)
-	}
 }
 
 // load returns a data or hint record, as overlay.get does. If the store fails, it sets out.Failed,
@@ -126,7 +114,7 @@ func (r *Replica) noteLost(dataKey []byte, out *core.Out) {
 		r.lostKeys = make(map[string]bool)
 	}
 	r.lostKeys[string(dataKey)] = true
-	r.rebuildTree(r.trees.partitionAt(core.DataPosition(dataKey)))
+	r.trees.Rebuild(r.trees.PartitionAt(core.DataPosition(dataKey)))
 	if core.IsRowRecord(dataKey) {
 		r.resetWatchers(r.hints.partitionAt(core.DataPosition(dataKey)), out)
 	}

@@ -125,12 +125,13 @@ func TestLostSavedTreeIsRebuilt(t *testing.T) {
 		h.putAndBuild(t, key)
 		h.shutdown()
 		h.restart()
-		p := h.trees.partitionAt(core.DataPosition(newKey(key).Data()))
+		p := h.trees.PartitionAt(core.DataPosition(newKey(key).Data()))
 		treeKey := string(core.TreeKey(p))
 		if _, ok := h.log.pairs[treeKey]; !ok {
 			t.Fatal("the tree was not saved")
 		}
-		h.store.base = damagedStore{h.log, treeKey}
+		h.Replica = New(h.config, damagedStore{h.log, treeKey})
+		h.setLayouts(h.layout)
 		if written {
 			h.put(t, key)
 			h.commit(true)
@@ -259,7 +260,7 @@ func TestCachedCopyIsWrittenAgain(t *testing.T) {
 			delete(h.log.pairs, string(storeKey))
 			h.store.base = damagedStore{h.log, string(storeKey)}
 			if building {
-				h.rebuildTree(p)
+				h.trees.Rebuild(p)
 				h.BuildTrees(core.Limit{Keys: 1, Bytes: 1}, &h.out)
 			}
 			h.Damaged(core.Damage{Keys: [][]byte{storeKey}}, &h.out)

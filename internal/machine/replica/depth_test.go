@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -49,7 +48,7 @@ func TestTreeGrowsWithFewScans(t *testing.T) {
 	for n := 1; n <= 900; n += n/2 + 1 {
 		h.applyEach(h.items(n))
 		h.build(t)
-		if tree := h.Tree(growing); tree.Keys() > h.capacity(tree.Depth()) || (tree.Depth() == 0) != (n <= 4) {
+		if tree := h.Tree(growing); tree.Keys() > 16<<tree.Depth() || (tree.Depth() == 0) != (n <= 4) {
 			t.Fatalf("%d keys have depth %d", n, tree.Depth())
 		}
 		h.requireCorrect(t)
@@ -69,15 +68,15 @@ func TestGrowingTreeSurvivesACrash(t *testing.T) {
 	h.BuildTrees(core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 	h.applyEach(items[10:])
 	h.restart()
-	h.loadTrees(&h.out)
+	h.trees.Load(&h.out)
 	if tree := h.Tree(growing); tree == nil || tree.Depth() != 0 || tree.Keys() != 40 {
 		t.Fatalf("the small tree is not loaded: %+v", h.Trees())
 	}
 	h.build(t)
 	h.commit(true)
 	h.restart()
-	h.loadTrees(&h.out)
-	if h.Tree(growing).Depth() == 0 || h.trees.find(growing).unfinished != nil {
+	h.trees.Load(&h.out)
+	if h.Tree(growing).Depth() == 0 || h.trees.SettledTree(growing) == nil {
 		t.Error("the tree must grow again")
 	}
 	h.requireCorrect(t)
@@ -92,7 +91,7 @@ func TestCopyNeedsNoScan(t *testing.T) {
 		for chunk := range slices.Chunk(h.items(900), 30) {
 			h.storeCopies(chunk, math.MaxInt)
 			h.commit(true)
-			if h.Tree(growing) == nil || h.trees.find(growing).unfinished != nil {
+			if h.Tree(growing) == nil || h.trees.SettledTree(growing) == nil {
 				t.Fatalf("built %v: the tree is not complete", built)
 			}
 		}
@@ -122,6 +121,7 @@ func TestTreesHaveNoCellsWhileOlderProgramsMayReadThem(t *testing.T) {
 }
 
 func TestObsoleteJournalCostsOneScan(t *testing.T) {
+	const obsoleteJournalFormat, obsoleteCheckpointFormat, lapBytes = 1, 2, 12
 	h := newGrowingHarness(t)
 	h.overwrite(h.keys(), 50)
 	for _, k := range h.journalKeys() {
@@ -154,9 +154,4 @@ func TestTreesFitIntoTheirMemory(t *testing.T) {
 		t.Fatalf("depth %d with an eighth of the memory: %+v", h.Tree(growing).Depth(), h.Trees())
 	}
 	h.requireCorrect(t)
-	for trees := 1; trees < 3450; trees++ {
-		if depth := maxDepthOf(trees, maxTreeBytes); trees*merkle.MaxBytes(depth) > maxTreeBytes {
-			t.Fatalf("%d trees have depth %d", trees, depth)
-		}
-	}
 }

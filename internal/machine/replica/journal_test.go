@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"testing"
@@ -55,8 +56,9 @@ func TestNoTreeIsBuiltAfterACrash(t *testing.T) {
 	h.overwrite(keys, len(keys))
 	first := len(h.log.batches)
 	h.overwrite(slices.DeleteFunc(keys[1:], func(k string) bool { return h.layout.Partition([]byte(k)) == h.layout.Partition([]byte(keys[0])) }), 200)
-	if h.journal.lap < 10 || len(h.journalKeys()) > 40 {
-		t.Fatalf("after %d laps the journal has %d records", h.journal.lap, len(h.journalKeys()))
+	lap := binary.BigEndian.Uint32(h.log.pairs[h.journalKeys()[0]][1+8:])
+	if lap < 10 || len(h.journalKeys()) > 40 {
+		t.Fatalf("after %d laps the journal has %d records", lap, len(h.journalKeys()))
 	}
 	for all, n := h.log, first; n <= len(all.batches); n++ {
 		h.log = all.afterCrash(n)

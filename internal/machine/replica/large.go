@@ -154,7 +154,7 @@ func (r *Replica) putChange(key core.Key, k *largeKey, c *version.Change, clock 
 	k.whole = decodeLater(value)
 	if k.isChecked() {
 		whole := record{set: k.whole.Get()}
-		invariant.Check(after.hash == r.trees.hash(key.Bytes(), whole.set), "the hash of an index is that of its record")
+		invariant.Check(after.hash == r.hash(key.Bytes(), whole.set), "the hash of an index is that of its record")
 		invariant.Check(dueOf(key.Data(), &after) == dueOf(key.Data(), &whole), "an excerpt is due when its key is")
 	}
 	r.putEncoded(key.Data(), before, after, value, out)
@@ -162,11 +162,10 @@ func (r *Replica) putChange(key core.Key, k *largeKey, c *version.Change, clock 
 	return k.whole
 }
 
-// hashLarge is trees.hash for an index. It reads about 4 bytes for each version, which takes a few microseconds.
+// hashLarge is hash for an index. It reads about 4 bytes for each version, which takes a few microseconds.
 func (r *Replica) hashLarge(key core.Key, k *largeKey) merkle.Hash {
-	t := &r.trees
-	t.scratch = append(k.index.Set().AppendIdentity(t.scratch[:0]), key.Bytes()...)
-	return merkle.HashOf(t.scratch)
+	r.scratch = append(k.index.Set().AppendIdentity(r.scratch[:0]), key.Bytes()...)
+	return merkle.HashOf(r.scratch)
 }
 
 // appendChange appends a change to the encoded record, and returns the record's previous length. The index must already have the

@@ -29,7 +29,7 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 	if !m.After.IsZero() {
 		from = append(slices.Clip(storeKey(m.After)), 0)
 	}
-	found, done, batch := r.scanSome(from, to, m.Limit, out)
+	found, done, batch := r.scanSome(from, to, m.ScanLimit(), out)
 	if len(found) > 0 {
 		page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
 	}
@@ -58,10 +58,10 @@ func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
 // that were read are complete if both results are still the same later. The root is zero if there is no tree,
 // if it is being built, or if it has keys that no batch makes durable.
 func (r *Replica) Content(p ring.Partition) (root core.TreeHash, built uint64) {
-	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil && !pt.ingesting {
-		root = core.TreeHash(pt.tree.Root())
+	if tree := r.trees.SettledTree(p); tree != nil {
+		root = core.TreeHash(tree.Root())
 	}
-	return root, r.trees.counts.Built
+	return root, r.trees.Report().Built
 }
 
 // NextBatch returns the batch that makes everything durable that was written so far.

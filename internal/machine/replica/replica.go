@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -27,11 +28,8 @@ type Config struct {
 	CacheBytes int
 	// PackedBytes limits the memory for the records that this cache has evicted. They are kept encoded.
 	PackedBytes int
-	// JournalBytes is the smallest size of a lap in the journal of hash trees. With 0 there is none, and a crash loses the
-	// trees that have changed.
-	JournalBytes int
-	// SmallTreeKeys is the most keys in a hash tree without cells. 0 means the default; tests set it lower.
-	SmallTreeKeys int
+	// JournalBytes and SmallTreeKeys are as in forest.Config.
+	JournalBytes, SmallTreeKeys int
 	// PageKeys is the most keys in a page of the index of rows. 0 means the default; tests set it lower.
 	PageKeys int
 	// LargeVersions is the number of versions from which a set or map gets an index, or 0 if none does. IndexBytes limits the memory
@@ -64,8 +62,8 @@ type Replica struct {
 	rows     rowIndex
 	epochs   uint64 // number of epochs used since the start
 	alarms   core.Alarms
-	trees    trees
-	journal  journal
+	trees    *forest.Forest
+	scratch  []byte // for the input of hashes
 	space    space
 	replaced replacedWrites
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
@@ -77,7 +75,11 @@ type Replica struct {
 
 // New returns a Replica for the content of base.
 func New(c Config, base core.Store) *Replica {
-	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}, journal: journal{lap: 1}}
+	r := &Replica{config: c, store: newOverlay(base, c)}
+	r.trees = forest.New(forest.Config{
+		Kind: core.OrdinaryTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
+		Scan: r.scanHashes, OnWrong: r.repairLoss,
+	}, base)
 	r.rows = newRowIndex(base, c)
 	r.SetSpace(nil)
 	return r
@@ -103,7 +105,8 @@ func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
 	r.fitPacked()
 	r.rows.endBatch((r.config.CacheBytes + r.config.PackedBytes) / pageCacheShare)
-	r.journal.write, r.store.sealed = core.Write{}, false
+	r.trees.EndBatch()
+	r.store.sealed = false
 	n := r.store.batch
 	r.store.batch++
 	return n

@@ -7,11 +7,7 @@ import (
 
 // Scrub begins to compare the hash tree and the index of rows of a partition with its records. BuildTrees does the work. A
 // tree that counts lost records would hide the loss from anti-entropy, and no checksum shows it.
-func (r *Replica) Scrub(p ring.Partition) {
-	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil {
-		r.replaceTree(p, pt, pt.tree.Depth())
-	}
-}
+func (r *Replica) Scrub(p ring.Partition) { r.trees.Scrub(p) }
 
 // verifyIndexed builds the index of a partition's rows again if it lacks the row of a record.
 func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out) {
@@ -20,7 +16,7 @@ func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out)
 	}
 	_, found, err := r.rows.trees.find(pageName{p, rootPage}, entryOf(e.key))
 	if r.checkIndex(p, err, out) && !found {
-		r.trees.counts.Wrong++
+		r.trees.CountWrong()
 		r.reindex(p, out)
 	}
 }
@@ -30,7 +26,7 @@ func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out)
 func (r *Replica) repairLoss(p ring.Partition, out *core.Out) {
 	r.store.cache.dropPacked()
 	for _, key := range r.store.keysInMemory() {
-		if !core.IsDataKey(key) || r.trees.partitionAt(core.DataPosition(key)) != p {
+		if !core.IsDataKey(key) || r.trees.PartitionAt(core.DataPosition(key)) != p {
 			continue
 		}
 		rec, batch, found := r.store.inMemory(key)
@@ -40,8 +36,7 @@ func (r *Replica) repairLoss(p ring.Partition, out *core.Out) {
 		stored, _ := recordIn(r.store.base, key) // a failure appears at the next read
 		if stored.epoch != rec.epoch || stored.arrival != rec.arrival || !stored.set.Equal(rec.set) {
 			r.store.put(key, rec, out)
-			r.rebuildTree(p)
-			r.trees.find(p).removeSaved(p, out)
+			r.trees.Distrust(p, out)
 		}
 	}
 	if r.hasRows(p) {

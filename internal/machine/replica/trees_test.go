@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -170,7 +171,7 @@ func (h *treeHarness) requireCorrect(tb rapid.TB) {
 // requireSavedCorrect compares the saved trees with the stored data.
 func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved int) {
 	tb.Helper()
-	var journals Journals
+	var journals forest.Journals
 	for k, v := range l.pairs {
 		if key, ok := core.ParseJournalKey([]byte(k)); ok && journals.Add(key, v) != nil {
 			tb.Fatalf("the record %+v of the journal is invalid", key)
@@ -402,8 +403,8 @@ func TestWrongTreeIsRebuilt(t *testing.T) {
 	keys := h.keys()
 	h.putAndBuild(t, keys...)
 	p := h.layout.Partition([]byte(keys[0]))
-	leaf := merkle.SpanAt(h.trees.offset(newKey(keys[0]).Data()), 0)
-	h.trees.find(p).tree.Add(leaf.First, merkle.Hash{7, 7})
+	leaf := merkle.SpanAt(h.trees.Offset(newKey(keys[0]).Data()), 0)
+	h.Tree(p).Add(leaf.First, merkle.Hash{7, 7})
 
 	limit := core.Limit{Keys: 100, Bytes: 1 << 20}
 	if found, more := h.Bucket(p, leaf, core.Key{}, &limit, &h.out); len(found) != 1 || more || limit.Keys != 99 {

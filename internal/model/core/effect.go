@@ -76,6 +76,24 @@ func GetEach(s Store, keys [][]byte, f func(i int, value []byte, err error) bool
 type Limit struct {
 	Keys  int
 	Bytes int
+	// Only lets the engine skip the records that it does not match. The scan may still pass some of them, even outdated or
+	// removed ones, so the caller must use only their keys, as a position.
+	Only KeyFilter
+}
+
+// KeyFilter selects data records, hints and guarded records by the client's key. The zero value matches all records.
+type KeyFilter struct {
+	Prefix   string
+	Database uint8 // of guarded keys; 0: any
+}
+
+// Matches reports whether the filter selects the record at a store key.
+func (f KeyFilter) Matches(storeKey []byte) bool {
+	if f.Database != 0 && (!IsGuardedKey(storeKey) || GuardedKeyAt(storeKey).Database() != f.Database) {
+		return false
+	}
+	client := storeKey[HeaderLen(storeKey):]
+	return len(client) >= len(f.Prefix) && string(client[:len(f.Prefix)]) == f.Prefix
 }
 
 // Durability is what the completion of a commit guarantees.

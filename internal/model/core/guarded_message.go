@@ -105,6 +105,11 @@ type (
 		After    GuardedKey // zero: from the beginning
 		Database uint8      // 0: all
 		ListOptions
+		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend, and need FormatRestarts.
+		Spans []TreeSpan
+		// Parts, unless it is 0, asks for the hash tree's sums over so many equal parts of each span, instead of states. It is a
+		// power of two up to MaxSpanParts.
+		Parts uint8
 	}
 	// Scanned answers a Scan, with at most MaxListKeys states. Without ListOptions.Data they lack the data of their values.
 	Scanned struct {
@@ -112,8 +117,14 @@ type (
 		States  []AcceptedState
 		Through GuardedKey // the last key that the answer covers; zero with Done
 		Done    bool
+		// Cells has the sums that Scan.Parts asks for. It is empty if the owner's tree is not ready, or has no such small cells.
+		Cells []TreeCell
+		Depth uint8 // of that tree
 	}
 )
+
+// MaxSpanParts limits Scan.Parts.
+const MaxSpanParts = MaxTreeCells / MaxBucketLeaves
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
 type AcceptedState struct {

@@ -21,6 +21,11 @@ const (
 	prefixGuarded   = 'p' // the record of one guarded key
 	prefixTenure    = 'o' // what an owner of guarded keys keeps about one partition
 	prefixRows      = 'r' // a record of the index of one partition's rows
+
+	// These are derived from the records of guarded keys, from FormatRestarts on.
+	prefixGuardedTree    = 'u'
+	prefixGuardedJournal = 'v'
+	prefixGuardedDue     = 'w'
 )
 
 // KeyHeaderBytes is the length of the prefix and the ring position, which precede the client's
@@ -46,7 +51,9 @@ func HeaderLen(storeKey []byte) int {
 		n = dueHeaderBytes + KeyHeaderBytes
 	case prefixGuarded:
 		n = guardedHeaderBytes
-	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure, prefixRows:
+	case prefixGuardedDue:
+		n = dueHeaderBytes + guardedHeaderBytes
+	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure, prefixRows, prefixGuardedTree, prefixGuardedJournal:
 		n = len(storeKey)
 	}
 	return min(n, len(storeKey))

@@ -29,6 +29,11 @@ type ListOptions struct {
 	Collections bool
 }
 
+// ScanLimit returns the limit with which a scan reads a page. It skips keys without the prefix.
+func (o *ListOptions) ScanLimit() Limit {
+	return Limit{Keys: o.Limit.Keys, Bytes: o.Limit.Bytes, Only: KeyFilter{Prefix: string(o.Prefix)}}
+}
+
 // UsesRowIndex reports whether only a node with a complete index of its rows may answer.
 func (o *ListOptions) UsesRowIndex() bool {
 	// Collections are found through the index too. A list from an incomplete index would lack some, and a client that

@@ -30,6 +30,26 @@ func PrefetchScan(from, to []byte, limit Limit) Prefetch {
 	return func(r Reader) { _, _ = r.Scan(from, to, limit, func(_, _ []byte) bool { return true }) }
 }
 
+// KeyRange is the range [From, To) of store keys.
+type KeyRange struct{ From, To []byte }
+
+// PrefetchRanges returns a Prefetch for scans of some ranges that share a limit, or nil if there are none.
+func PrefetchRanges(ranges []KeyRange, limit Limit) Prefetch {
+	if len(ranges) == 0 {
+		return nil
+	}
+	return func(r Reader) {
+		left := limit
+		for i := 0; i < len(ranges) && left.Keys > 0 && left.Bytes > 0; i++ {
+			_, _ = r.Scan(ranges[i].From, ranges[i].To, left, func(key, value []byte) bool {
+				left.Keys--
+				left.Bytes -= len(key) + len(value)
+				return true
+			})
+		}
+	}
+}
+
 // Then returns a Prefetch that runs p and then next. Either may be nil.
 func (p Prefetch) Then(next Prefetch) Prefetch {
 	switch {

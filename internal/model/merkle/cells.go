@@ -75,6 +75,34 @@ func (s Span) Positions(first, last uint64) (from, to uint64) {
 	return first + uint64(s.First)<<shift, first + (uint64(s.Last)+1)<<shift - 1
 }
 
+// Cells returns how many cells of a depth fit into the span.
+func (s Span) Cells(depth uint8) int { return int(s.size() >> (leafShift - depth)) }
+
+func (s Span) size() uint64 { return uint64(s.Last-s.First) + 1 }
+
+// Part returns the i-th of n equal parts of the span.
+func (s Span) Part(i, n int) Span {
+	size := s.size() / uint64(n)
+	first := uint64(s.First) + uint64(i)*size
+	return Span{uint32(first), uint32(first + size - 1)}
+}
+
+// Sum returns the sum of the cells in a span. ok is false unless the span consists of whole cells of this tree.
+func (t *Tree) Sum(s Span) (sum Cell, ok bool) {
+	if t.depth == 0 || s.First > s.Last || SpanAt(s.First, t.depth).First != s.First || SpanAt(s.Last, t.depth).Last != s.Last {
+		return sum, false
+	}
+	perBlock := Fanout << t.depth
+	first := int(s.First >> (leafShift - t.depth))
+	end := first + s.Cells(t.depth)
+	for i := first / perBlock; i*perBlock < end; i++ {
+		if b := t.blocks[i]; b != nil {
+			sum = sum.Plus(sumOf(b.cells[max(0, first-i*perBlock):min(perBlock, end-i*perBlock)]))
+		}
+	}
+	return sum, true
+}
+
 // cellsOf returns the cells of the i-th leaf of a block.
 func (b *block) cellsOf(i int, depth uint8) []Cell { return b.cells[i<<depth : (i+1)<<depth] }
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -93,7 +93,7 @@ func (c *checker) sumSlots(p ring.Partition, b uint8) (sum slot, intact bool) {
 func (c *checker) compareTrees() {
 	for _, p := range slices.Sorted(maps.Keys(c.trees)) {
 		tree, bits, err := c.journals.Tree(p, c.trees[p])
-		if err != nil && !errors.Is(err, replica.ErrJournalGap) {
+		if err != nil && !errors.Is(err, forest.ErrJournalGap) {
 			c.addRecordDamage(core.TreeKey(p), Damage{What: err.Error()})
 			continue
 		}

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -63,7 +63,7 @@ type checker struct {
 	weighted      [2 * slots]uint64
 	lostSlots     map[uint16]bool           // slots with lost keys, whose saved trees cannot match
 	trees         map[ring.Partition][]byte // as they are saved
-	journals      replica.Journals
+	journals      forest.Journals
 	tallies       map[ring.Partition]savedTally
 	pending       map[string]*Pending
 	siblingCounts [len(siblingSizes)]uint64

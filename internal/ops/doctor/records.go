@@ -50,6 +50,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return c.checkGuarded(core.GuardedKeyAt(key), value)
 	case core.IsTenureKey(key):
 		return guarded.CheckTenure(value)
+	case core.IsGuardedIndexKey(key):
+		return nil // a node builds these again if it cannot use them
 	case isRowIndex(key):
 		return c.checkRowIndex(key, value)
 	case isTree:
@@ -241,7 +243,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	_, isJournal := core.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
 	isProgress := core.IsPullKey(key) || core.IsReleaseKey(key) || core.IsVoteClockKey(key)
-	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || isProgress {
+	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || core.IsGuardedIndexKey(key) || isProgress {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore
@@ -276,6 +278,8 @@ func recordName(key []byte) string {
 		return fmt.Sprintf("the guarded key %q in database %d", core.GuardedKeyAt(key).Bytes(), core.GuardedKeyAt(key).Database())
 	case core.IsTenureKey(key):
 		return fmt.Sprintf("the record of the guarded keys of partition %d", binary.BigEndian.Uint32(key[1:]))
+	case core.IsGuardedIndexKey(key):
+		return "a record in the indexes of guarded keys"
 	case isTree:
 		return fmt.Sprintf("the hash tree of partition %d", partition)
 	case isJournal:

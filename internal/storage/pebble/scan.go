@@ -20,7 +20,7 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 	if to != nil && bytes.Compare(from, to) >= 0 {
 		return nil, nil
 	}
-	bounds := pebble.IterOptions{LowerBound: toPebbleKey(from)}
+	bounds := pebble.IterOptions{LowerBound: toPebbleKey(from), PointKeyFilters: blockFilters(limit.Only)}
 	if to != nil {
 		bounds.UpperBound = toPebbleKey(to)
 	}

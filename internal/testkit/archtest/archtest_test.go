@@ -62,7 +62,7 @@ func importers() map[string][]string {
 func machineOf(pkg string) string {
 	rest, ok := strings.CutPrefix(pkg, "internal/machine/")
 	name, _, _ := strings.Cut(rest, "/")
-	if !ok || slices.Contains([]string{"node", "peercall", "quorum"}, name) {
+	if !ok || slices.Contains([]string{"node", "forest", "peercall", "quorum"}, name) {
 		return ""
 	}
 	return name

@@ -4,6 +4,15 @@ import "github.com/dynamo-kv/dynamo/internal/testkit/bug"
 
 func replicaEdits() packageEdits {
 	return packageEdits{
+		"internal/machine/forest": {
+			{bug.TreeBeforeIngest, "Forest.BeginIngest", replace("pt.ingesting =", "pt.ingesting = false")},
+			{bug.TreeOutlivesWrite, "Forest.Update", skip("f.removeSaved")},
+			{bug.TreeOutlivesWrite, "Forest.Update", skip("f.logChange")},
+			{bug.JournalOnlyLeaves, "Forest.logChange", before("b :=", "c.Offset = merkle.SpanAt(c.Offset, 0).First")},
+			{bug.JournalOverwritten, "Forest.beginRecord", after("refreshed :=", "refreshed = true")},
+			{bug.JournalOverwritten, "Forest.beginRecord", skip("f.refreshNext")},
+			{bug.ReplayWholeLap, "Journals.Tree", after("from :=", "from.change = 0")},
+		},
 		"internal/machine/replica": {
 			// Writes.
 			{bug.ContinueEpoch, "Replica.epochFor", after("isOfThisStart :=", "isOfThisStart = isOfThisStart || !rec.epoch.IsZero()")},
@@ -47,16 +56,7 @@ func replicaEdits() packageEdits {
 			{bug.CarryOwnVersions, "CarryOver", before("if types.IsMintedIn", keepOwnVersions)},
 			{bug.CarryWithoutIndex, "appendCarriedHint", skip("if core.IsRowRecord")},
 			{bug.IngestOverLocal, "Replica.isNew", skip("if found")},
-			{bug.TreeBeforeIngest, "Replica.ingest", replace("pt.ingesting =", "pt.ingesting = false")},
 			{bug.MissingOutlivesIngest, "Replica.ingest", skip("r.store.missing.remove")},
-
-			// Hash trees.
-			{bug.TreeOutlivesWrite, "Replica.updateTree", skip("pt.removeSaved")},
-			{bug.TreeOutlivesWrite, "Replica.updateTree", skip("r.logChange")},
-			{bug.JournalOnlyLeaves, "Replica.logChange", before("b :=", "c.Offset = merkle.SpanAt(c.Offset, 0).First")},
-			{bug.JournalOverwritten, "Replica.beginRecord", after("refreshed :=", "refreshed = true")},
-			{bug.JournalOverwritten, "Replica.beginRecord", skip("r.refreshNext")},
-			{bug.ReplayWholeLap, "Journals.Tree", after("from :=", "from.change = 0")},
 
 			// Rows and watchers.
 			{bug.RangeWithoutHints, "Replica.updateOrder", before("p :=", "if core.IsHintKey(storeKey) { return }")},

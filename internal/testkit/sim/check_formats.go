@@ -132,6 +132,10 @@ func guardedFormatOf(m core.Message) core.Format {
 		if m.Full {
 			return core.FormatLines
 		}
+	case *core.Scan:
+		if len(m.Spans) > 0 {
+			return core.FormatRestarts
+		}
 	case *core.Scanned:
 		if slices.ContainsFunc(m.States, func(s core.AcceptedState) bool { return s.Pending }) {
 			return core.FormatLines

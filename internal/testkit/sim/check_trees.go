@@ -1,6 +1,10 @@
 package sim
 
 import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -14,6 +18,7 @@ func (c treeChecker) observe(e event) {
 	switch e := e.(type) {
 	case starts:
 		c.checkSaved(e.node)
+		c.checkSavedGuarded(e.node)
 	case stops:
 		c.checkTrees(e.node)
 	case allRead:
@@ -30,7 +35,7 @@ func (c treeChecker) checkSaved(p *process) {
 	if len(saved) == 0 {
 		return
 	}
-	var journals replica.Journals
+	var journals forest.Journals
 	for _, row := range p.disk.data.between(core.AllJournals()) {
 		key, _ := core.ParseJournalKey(row.key)
 		if err := journals.Add(key, row.value); err != nil {
@@ -49,11 +54,59 @@ func (c treeChecker) checkSaved(p *process) {
 
 // checkTrees checks that all hash trees in memory match the data.
 func (c treeChecker) checkTrees(p *process) {
+	c.checkGuarded(p, func(partition ring.Partition) *merkle.Tree {
+		return p.shards[int(partition)%len(p.shards)].shard.GuardedTree(partition)
+	})
 	sums := c.hashData(p)
 	for partition := range ring.Partition(c.plan.Partitions) {
 		root, ok := p.shards[int(partition)%len(p.shards)].shard.Root(partition)
 		if ok && merkle.Hash(root) != sums[partition].root {
 			c.fail("trees", "the hash tree of partition %d at %v does not match its data", partition, p.id)
+		}
+	}
+}
+
+// checkSavedGuarded is checkSaved for guarded keys.
+func (c treeChecker) checkSavedGuarded(p *process) {
+	var journals forest.Journals
+	for _, row := range p.disk.data.between(core.AllGuardedJournals()) {
+		key, _ := core.GuardedTrees.ParseJournalKey(row.key)
+		if err := journals.Add(key, row.value); err != nil {
+			c.fail("trees", "%v starts with an invalid record of a journal for guarded keys: %v", p.id, err)
+		}
+	}
+	c.checkGuarded(p, func(partition ring.Partition) *merkle.Tree {
+		saved := p.disk.data.between(core.GuardedTrees.TreeKey(partition), core.GuardedTrees.TreeKey(partition+1))
+		if len(saved) == 0 {
+			return nil
+		}
+		tree, _, err := journals.Tree(partition, saved[0].value)
+		if err != nil {
+			c.fail("trees", "%v starts with an unusable hash tree of the guarded keys in partition %d: %v", p.id, partition, err)
+		}
+		return tree
+	})
+}
+
+// checkGuarded checks that each hash tree of guarded keys matches its records, and that these records are in the due index.
+func (c treeChecker) checkGuarded(p *process, treeOf func(ring.Partition) *merkle.Tree) {
+	roots := make([]merkle.Hash, c.plan.Partitions)
+	lacksEntry := make([]bool, c.plan.Partitions)
+	for _, row := range p.disk.data.between(core.GuardedRange(0, ^ring.Position(0))) {
+		at := c.partitionOf(core.DataPosition(row.key))
+		hash, entry := guarded.IndexOf(at, core.GuardedKeyAt(row.key), row.value)
+		roots[at] = roots[at].Plus(hash)
+		if entry != nil && len(p.disk.data.between(entry, append(slices.Clip(entry), 0))) == 0 {
+			lacksEntry[at] = true
+		}
+	}
+	for partition := range ring.Partition(c.plan.Partitions) {
+		switch tree := treeOf(partition); {
+		case tree == nil:
+		case tree.Root() != roots[partition]:
+			c.fail("trees", "the hash tree of the guarded keys in partition %d at %v does not match its data", partition, p.id)
+		case lacksEntry[partition]:
+			c.fail("trees", "the due index of partition %d at %v lacks a guarded key", partition, p.id)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -51,9 +52,10 @@ func guardedSize(m core.Message) int {
 	case *core.Erase:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes
 	case *core.Scan:
-		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 2*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix)
+		spans := fieldBytes + 2*varintBytes*len(m.Spans)
+		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 3*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix) + spans
 	case *core.Scanned:
-		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + flagBytes
+		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + 2*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
 		for _, s := range m.States {
 			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + flagBytes + len(s.State)
 		}
@@ -102,6 +104,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 		out.Message = &dynamov1.Envelope_Scan{Scan: &dynamov1.Scan{
 			Guard: encodeGuard(m.Guard), AfterDatabase: uint32(m.After.Database()), After: m.After.Bytes(), Database: uint32(m.Database),
 			Prefix: m.Prefix, Data: m.Data, Keys: uint32(limit.Keys), Bytes: uint32(limit.Bytes),
+			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts),
 		}}
 	case *core.Scanned:
 		out.Message = &dynamov1.Envelope_Scanned{Scanned: encodeScanned(m)}
@@ -148,6 +151,9 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 	out := &dynamov1.Scanned{
 		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
 		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
+	}
+	if m.Depth != 0 {
+		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
 	}
 	for i, s := range m.States {
 		out.States[i] = &dynamov1.AcceptedState{
@@ -294,10 +300,15 @@ func guardedScan(in *dynamov1.Scan) (core.Message, error) {
 	if in.Database > core.MaxDatabase {
 		return nil, fmt.Errorf("the database of a scan is %d; the limit is %d", in.Database, core.MaxDatabase)
 	}
+	if in.Parts > core.MaxSpanParts {
+		return nil, fmt.Errorf("a scan asks for %d parts of each span; the limit is %d", in.Parts, core.MaxSpanParts)
+	}
 	name, guardErr := guard(in.Guard)
 	key, keyErr := guardedAfter(in.AfterDatabase, in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
-	return &core.Scan{Guard: name, After: key, Database: uint8(in.Database), ListOptions: options}, cmp.Or(guardErr, keyErr, optionsErr)
+	spans, spansErr := treeSpans(in.Spans)
+	m := &core.Scan{Guard: name, After: key, Database: uint8(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts)}
+	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr)
 }
 
 func scanned(in *dynamov1.Scanned) (core.Message, error) {
@@ -314,7 +325,15 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 			Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived), Pending: s.Pending,
 		}, nil
 	})
-	return &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}, cmp.Or(throughErr, statesErr)
+	m := &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}
+	if in.Cells.GetDepth() != 0 {
+		tree, err := cellsReply(in.Cells)
+		if err != nil {
+			return nil, err
+		}
+		m.Depth, m.Cells = tree.Depth, tree.Cells
+	}
+	return m, cmp.Or(throughErr, statesErr)
 }
 
 func guard(in *dynamov1.GuardName) (ring.Name, error) {

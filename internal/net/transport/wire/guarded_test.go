@@ -72,9 +72,16 @@ func genGuarded(t *rapid.T) core.Message {
 		return &core.Erase{Guard: guard, Key: genGuardedKey(t), Ballot: a}
 	case 7:
 		database := rapid.Uint8Max(core.MaxDatabase).Draw(t, "database")
-		return &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
+		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
+		if yes {
+			m.Spans, m.Parts = []core.TreeSpan{{First: uint32(a), Last: math.MaxUint32}}, core.MaxSpanParts
+		}
+		return m
 	}
 	m := &core.Scanned{Disk: disk, Through: genGuardedAfter(t), Done: yes}
+	if yes {
+		m.Depth, m.Cells = 1, []core.TreeCell{{Sum: uint64(a), Weighted: disk}}
+	}
 	for range rapid.IntRange(0, 3).Draw(t, "states") {
 		m.States = append(m.States, core.AcceptedState{Key: genGuardedKey(t), Ballot: genGuardedBallot(t), State: genBytes(t, "state"), Pending: yes})
 	}

@@ -24,6 +24,7 @@ const (
 	envelopePropose     = 47
 	proposeStep         = 8
 	stepHeld            = 8
+	envelopeScan        = 54
 	envelopeScanned     = 55
 	scannedStates       = 2
 	envelopeConfirm     = 35
@@ -85,7 +86,7 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.gossip(v)
 		case envelopeBucketReply:
 			return s.count(v, bucketReplyKeys, bucketReplyKeys)
-		case envelopeTreeCompare, envelopeTreeDiffer, envelopeCellsAsk, envelopeBucketAsk:
+		case envelopeTreeCompare, envelopeTreeDiffer, envelopeCellsAsk, envelopeBucketAsk, envelopeScan:
 			if len(v) > maxTreeMessage {
 				return fmt.Errorf("a hash tree has %d bytes; the limit is %d", len(v), maxTreeMessage)
 			}

@@ -105,11 +105,14 @@ func encodeCellsReply(m *core.CellsReply) *dynamov1.Envelope_CellsReply {
 }
 
 func encodeBucketAsk(m *core.BucketAsk) *dynamov1.Envelope_BucketAsk {
-	out := &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes()}
-	for _, s := range m.Spans {
-		out.Spans = append(out.Spans, s.First, s.Last)
+	return &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes(), Spans: encodeTreeSpans(m.Spans)}}
+}
+
+func encodeTreeSpans(spans []core.TreeSpan) (offsets []uint32) {
+	for _, s := range spans {
+		offsets = append(offsets, s.First, s.Last)
 	}
-	return &dynamov1.Envelope_BucketAsk{BucketAsk: out}
+	return offsets
 }
 
 func encodeBucketReply(m *core.BucketReply) *dynamov1.Envelope_BucketReply {
@@ -174,7 +177,7 @@ func cellsAsk(in *dynamov1.CellsAsk) (core.Message, error) {
 	return &core.CellsAsk{Leaves: in.Leaves, Depth: uint8(in.Depth)}, checkAscending("leaves", in.Leaves, core.MaxTreeCells>>in.Depth)
 }
 
-func cellsReply(in *dynamov1.CellsReply) (core.Message, error) {
+func cellsReply(in *dynamov1.CellsReply) (*core.CellsReply, error) {
 	if in.Depth > merkle.MaxDepth {
 		return nil, fmt.Errorf("the depth of cells is %d; the limit is %d", in.Depth, merkle.MaxDepth)
 	}

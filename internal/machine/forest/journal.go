@@ -1,4 +1,4 @@
-package replica
+package forest
 
 import (
 	"bytes"
@@ -46,24 +46,23 @@ const (
 
 // mayJournal reports whether the changes of a tree go to the journal. That of the previous start must have been read before it is
 // overwritten.
-func (r *Replica) mayJournal(pt *partitionTree) bool {
-	t := &r.trees
-	return r.config.JournalBytes > 0 && r.journal.allowed && t.nextLoad == len(t.partitions) && pt.isComplete() && !pt.ingesting
+func (f *Forest) mayJournal(pt *partitionTree) bool {
+	return f.config.JournalBytes > 0 && f.journal.allowed && f.nextLoad == len(f.partitions) && pt.isComplete() && !pt.ingesting
 }
 
 // appendLap appends the name of the current lap.
-func (r *Replica) appendLap(b []byte) []byte {
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, r.config.Start), r.journal.lap)
+func (f *Forest) appendLap(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, f.config.Start), f.journal.lap)
 }
 
 // logChange adds a change to the record of this batch. It must be called before the tree is changed.
-func (r *Replica) logChange(p ring.Partition, pt *partitionTree, c merkle.Change, out *core.Out) {
-	j := &r.journal
+func (f *Forest) logChange(p ring.Partition, pt *partitionTree, c merkle.Change, out *core.Out) {
+	j := &f.journal
 	if j.write.Key == nil {
-		r.beginRecord(out)
+		f.beginRecord(out)
 	}
 	if pt.saved != savedCheckpoint {
-		r.writeCheckpoint(p, pt, out)
+		f.writeCheckpoint(p, pt, out)
 	}
 	if pt.changedIn == 0 {
 		pt.changedIn = j.lap
@@ -83,45 +82,45 @@ func (r *Replica) logChange(p ring.Partition, pt *partitionTree, c merkle.Change
 }
 
 // beginRecord begins the record of a batch, and a new lap if that is due.
-func (r *Replica) beginRecord(out *core.Out) {
-	j := &r.journal
+func (f *Forest) beginRecord(out *core.Out) {
+	j := &f.journal
 
 	// A new lap overwrites the lap before this one, so it waits until no checkpoint needs those changes. Otherwise the
 	// tree of a quiet partition would lack its last writes after a crash.
-	refreshed := j.refreshed == len(r.trees.partitions)
-	isFull := j.bytes >= max(r.config.JournalBytes, j.checkpointBytes)
+	refreshed := j.refreshed == len(f.partitions)
+	isFull := j.bytes >= max(f.config.JournalBytes, j.checkpointBytes)
 	if refreshed && isFull {
 		*j = journal{allowed: j.allowed, lap: j.lap + 1}
 	}
-	key := core.JournalKey{Shards: r.config.Shards, Shard: r.config.Shard, Half: int(j.lap % 2), Record: j.records}
-	j.write = core.Write{Key: key.Bytes(), Value: r.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
+	key := core.JournalKey{Shards: f.config.Shards, Shard: f.config.Shard, Half: int(j.lap % 2), Record: j.records}
+	j.write = core.Write{Key: f.config.Kind.JournalKey(key), Value: f.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
 	j.records++
 	j.bytes += recordBytes
-	r.refreshNext(out)
+	f.refreshNext(out)
 }
 
 // refreshNext gives a checkpoint to the next tree that has none, or that needs the previous lap.
-func (r *Replica) refreshNext(out *core.Out) {
-	j, t := &r.journal, &r.trees
-	for j.refreshed < len(t.partitions) {
-		p, pt := t.at(j.refreshed)
+func (f *Forest) refreshNext(out *core.Out) {
+	j := &f.journal
+	for j.refreshed < len(f.partitions) {
+		p, pt := f.at(j.refreshed)
 		j.refreshed++
 		switch old := pt.changedIn != 0 && pt.changedIn != j.lap; {
 		case old && !pt.isComplete():
-			pt.removeSaved(p, out)
+			f.removeSaved(p, pt, out)
 		case old, pt.saved == savedNone && pt.isWorthSaving():
-			r.writeCheckpoint(p, pt, out)
+			f.writeCheckpoint(p, pt, out)
 			return
 		}
 	}
 }
 
 // writeCheckpoint saves a tree with the place in the journal from which its changes follow.
-func (r *Replica) writeCheckpoint(p ring.Partition, pt *partitionTree, out *core.Out) {
-	invariant.Check(r.mayJournal(pt), "only a complete tree has a checkpoint")
-	b := binary.BigEndian.AppendUint16([]byte{checkpointFormat, r.trees.partitionBits}, uint16(r.config.Shards))
-	b = pt.tree.AppendBinary(binary.BigEndian.AppendUint32(r.appendLap(b), r.journal.changes))
-	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
+func (f *Forest) writeCheckpoint(p ring.Partition, pt *partitionTree, out *core.Out) {
+	invariant.Check(f.mayJournal(pt), "only a complete tree has a checkpoint")
+	b := binary.BigEndian.AppendUint16([]byte{checkpointFormat, f.partitionBits}, uint16(f.config.Shards))
+	b = pt.tree.AppendBinary(binary.BigEndian.AppendUint32(f.appendLap(b), f.journal.changes))
+	out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedCheckpoint, 0
-	r.journal.checkpointBytes += len(b)
+	f.journal.checkpointBytes += len(b)
 }

@@ -1,4 +1,4 @@
-package replica
+package forest
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxTreeBytes limits the memory for the hash trees of a node. Trees without cells exceed it from 3,450 partitions.
+	// maxTreeBytes limits the memory for the hash trees of a node, for each kind of keys. Trees without cells exceed it from 3,450 partitions.
 	maxTreeBytes = 64 << 20
 
 	// smallTreeKeys is the default of Config.SmallTreeKeys: 16 keys in a leaf. A cell may have cellFactor times as many, because
@@ -30,8 +30,8 @@ func maxDepthOf(trees, bytes int) (depth uint8) {
 }
 
 // capacity returns the most keys that a tree of a depth should have.
-func (r *Replica) capacity(depth uint8) int64 {
-	keys := int64(cmp.Or(r.config.SmallTreeKeys, smallTreeKeys))
+func (f *Forest) capacity(depth uint8) int64 {
+	keys := int64(cmp.Or(f.config.SmallTreeKeys, smallTreeKeys))
 	if depth == 0 {
 		return keys
 	}
@@ -39,69 +39,68 @@ func (r *Replica) capacity(depth uint8) int64 {
 }
 
 // depthFor returns the depth of a new tree for a number of keys.
-func (r *Replica) depthFor(keys int64) (depth uint8) {
-	if keys <= r.capacity(0) {
-		return 0
+func (f *Forest) depthFor(keys int64) (depth uint8) {
+	if keys <= f.capacity(0) {
+		return min(f.config.MinDepth, f.maxDepth)
 	}
-	for depth < r.trees.maxDepth && r.capacity(depth) < keys*growthFactor {
+	for depth < f.maxDepth && f.capacity(depth) < keys*growthFactor {
 		depth++
 	}
 	return depth
 }
 
-// estimateKeys returns about how many keys a partition has, if it has n before a data key.
-func (t *trees) estimateKeys(n int, dataKey []byte) int64 {
-	return int64(n) << 32 / (int64(t.offset(dataKey)) + 1)
+// estimateKeys returns about how many keys a partition has, if it has n before a store key.
+func (f *Forest) estimateKeys(n int, storeKey []byte) int64 {
+	return int64(n) << 32 / (int64(f.Offset(storeKey)) + 1)
 }
 
 // isTooSmall reports whether a tree should be deeper for a number of keys, and may be.
-func (r *Replica) isTooSmall(tree *merkle.Tree, keys int64) bool {
-	return tree.Depth() < r.trees.maxDepth && keys > r.capacity(tree.Depth())
+func (f *Forest) isTooSmall(tree *merkle.Tree, keys int64) bool {
+	return tree.Depth() < f.maxDepth && keys > f.capacity(tree.Depth())
 }
 
 // fitDepth folds a partition's trees if they take too much memory, and lets the tree grow if it has too many keys.
-func (r *Replica) fitDepth(p ring.Partition, pt *partitionTree) {
+func (f *Forest) fitDepth(p ring.Partition, pt *partitionTree) {
 	if pt.tree != nil {
-		pt.tree.Fold(r.trees.maxDepth)
+		pt.tree.Fold(f.maxDepth)
 	}
 	switch {
 	case pt.unfinished != nil:
-		pt.unfinished.Fold(r.trees.maxDepth)
-	case pt.tree != nil && r.isTooSmall(pt.tree, pt.tree.Keys()):
-		r.replaceTree(p, pt, pt.tree.Depth()+1)
+		pt.unfinished.Fold(f.maxDepth)
+	case pt.tree != nil && f.isTooSmall(pt.tree, pt.tree.Keys()):
+		f.replaceTree(p, pt, pt.tree.Depth()+1)
 	}
 }
 
 // replaceTree begins to build a tree of at least the given depth. The current one is used and journaled until then.
-func (r *Replica) replaceTree(p ring.Partition, pt *partitionTree, depth uint8) {
-	r.trees.beginTree(p, pt, depth)
+func (f *Forest) replaceTree(p ring.Partition, pt *partitionTree, depth uint8) {
+	f.beginTree(p, pt, depth)
 	pt.trusted = true
-	r.trees.buildQueue = append(r.trees.buildQueue, p)
+	f.buildQueue = append(f.buildQueue, p)
 }
 
-// buildBefore prepares the tree of a partition for some sorted copies. The first ones show how many keys
+// BuildBefore prepares the tree of a partition for some sorted copies, of which last is the last one.
+// The first ones show how many keys
 // will come. The partition is nearly empty then, so a tree of the right depth is complete at once, and grows with the copy.
 // Otherwise it would have to read all keys again, and so would the copy from the second owner.
-func (r *Replica) buildBefore(copies []core.Copy, out *core.Out) {
-	t := &r.trees
-	last := copies[len(copies)-1].Key
-	p := t.partitionAt(last.Position())
-	pt := t.find(p)
+func (f *Forest) BuildBefore(copies int, last core.Key, out *core.Out) {
+	p := f.PartitionAt(last.Position())
+	pt := f.find(p)
 	if pt == nil || !pt.owned {
 		return
 	}
 	if pt.saved == savedUnknown {
-		r.loadTree(p, pt, out)
+		f.loadTree(p, pt, out)
 	}
-	switch keys := t.estimateKeys(len(copies)-1, last.Data()); { // too few for later copies
+	switch keys := f.estimateKeys(copies-1, last.Data()); { // too few for later copies
 	case pt.unfinished != nil:
 		return
 	case pt.tree == nil:
-		t.beginTree(p, pt, r.depthFor(keys))
-	case r.isTooSmall(pt.tree, keys):
-		r.replaceTree(p, pt, r.depthFor(keys))
+		f.beginTree(p, pt, f.depthFor(keys))
+	case f.isTooSmall(pt.tree, keys):
+		f.replaceTree(p, pt, f.depthFor(keys))
 	default:
 		return
 	}
-	r.buildTree(p, pt, &core.Limit{Keys: 256, Bytes: 256 << 10}, out)
+	f.buildTree(p, pt, &core.Limit{Keys: 256, Bytes: 256 << 10}, out)
 }

@@ -1,7 +1,8 @@
-package replica
+package forest
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -35,124 +36,126 @@ const (
 )
 
 // removeSaved removes the saved tree, if there may be one.
-func (pt *partitionTree) removeSaved(p ring.Partition, out *core.Out) {
+func (f *Forest) removeSaved(p ring.Partition, pt *partitionTree, out *core.Out) {
 	if pt.saved != savedNone {
-		out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Delete: true})
+		out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Delete: true})
 	}
 	pt.saved, pt.changedIn = savedNone, 0
 }
 
 // saveExact saves a complete tree as it is, and returns the number of bytes.
-func (r *Replica) saveExact(p ring.Partition, pt *partitionTree, out *core.Out) int {
+func (f *Forest) saveExact(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	invariant.Check(pt.owned, "only the trees of owned partitions are saved")
 	encode := pt.tree.AppendLeaves // for older programs
-	if r.journal.allowed {
+	if f.journal.allowed {
 		encode = pt.tree.AppendBinary
 	}
-	b := encode([]byte{exactFormat, r.trees.partitionBits})
-	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
+	b := encode([]byte{exactFormat, f.partitionBits})
+	out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedExact, 0
 	return len(b)
 }
 
-// One call of loadTrees looks for up to maxLookups saved trees, and stops when it has loaded maxLoadBytes.
+// One call of Load looks for up to maxLookups saved trees, and stops when it has loaded maxLoadBytes.
 const maxLookups, maxLoadBytes = 1024, 1 << 20
 
-// loadTrees reads the next saved trees of the previous start, and reports whether all are read. It also reads those of
+// Load reads the next saved trees of the previous start, and reports whether all are read. It also reads those of
 // partitions that the node does not own, because no checkpoint may outlast its journal.
-func (r *Replica) loadTrees(out *core.Out) (done bool) {
-	t := &r.trees
-	end, loaded := min(t.nextLoad+maxLookups, len(t.partitions)), 0
-	for ; t.nextLoad < end && loaded < maxLoadBytes && out.Failed == nil; t.nextLoad++ {
-		switch p, pt := t.at(t.nextLoad); pt.saved {
+func (f *Forest) Load(out *core.Out) (done bool) {
+	end, loaded := min(f.nextLoad+maxLookups, len(f.partitions)), 0
+	for ; f.nextLoad < end && loaded < maxLoadBytes && out.Failed == nil; f.nextLoad++ {
+		switch p, pt := f.at(f.nextLoad); pt.saved {
 		case savedUnknown:
-			loaded += r.loadTree(p, pt, out)
+			loaded += f.loadTree(p, pt, out)
 		case savedInvalid:
-			pt.removeSaved(p, out)
+			f.removeSaved(p, pt, out)
 		case savedNone, savedExact, savedCheckpoint:
 		}
 	}
-	if t.nextLoad < len(t.partitions) {
+	if f.nextLoad < len(f.partitions) {
 		return false
 	}
-	t.previous = nil
+	f.previous = nil
 	return true
 }
 
 // loadTree loads the saved tree of a partition that was not written to since the start. It replaces a checkpoint by the exact
 // tree. It returns the bytes that it has read.
-func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) int {
-	b, err := r.store.base.Get(core.TreeKey(p))
+func (f *Forest) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) int {
+	b, err := f.store.Get(f.config.Kind.TreeKey(p))
 	switch {
 	case errors.Is(err, core.ErrNotFound):
 		pt.saved = savedNone
 		return 0
 	case err != nil && !errors.Is(err, core.ErrDamaged):
-		r.fail(core.TreeKey(p), err, out)
+		fail(err, out)
 		return 0
 	}
 	pt.saved = savedExact
 	shards, journals := checkpointShards(b), new(Journals)
-	if shards == r.config.Shards {
-		journals = r.previousJournal(out)
+	if shards == f.config.Shards {
+		journals = f.previousJournal(out)
 	}
 	tree, bits, err := journals.Tree(p, b)
-	if err != nil || bits != r.trees.partitionBits || !pt.owned || shards != 0 && shards != r.config.Shards {
-		pt.removeSaved(p, out)
+	if err != nil || bits != f.partitionBits || !pt.owned || shards != 0 && shards != f.config.Shards {
+		f.removeSaved(p, pt, out)
 		return len(b)
 	}
 	pt.tree = tree
-	r.trees.counts.Loaded++
+	f.counts.Loaded++
 	if shards != 0 {
-		r.saveExact(p, pt, out)
+		f.saveExact(p, pt, out)
 	}
-	r.fitDepth(p, pt)
+	f.fitDepth(p, pt)
 	return len(b)
 }
 
 // previousJournal returns this shard's journal of the previous start.
-func (r *Replica) previousJournal(out *core.Out) *Journals {
-	t := &r.trees
-	if t.previous != nil {
-		return t.previous
+func (f *Forest) previousJournal(out *core.Out) *Journals {
+	if f.previous != nil {
+		return f.previous
 	}
-	t.previous = new(Journals)
-	from, to := core.JournalRange(r.config.Shards, r.config.Shard)
+	f.previous = new(Journals)
+	from, to := f.config.Kind.JournalRange(f.config.Shards, f.config.Shard)
 	for err := error(nil); from != nil && err == nil; {
-		from, err = r.store.base.Scan(from, to, core.Limit{Keys: 4096, Bytes: 1 << 20}, func(k, v []byte) bool {
-			key, _ := core.ParseJournalKey(k)
-			_ = t.previous.Add(key, v) // after an error the trees are built again
+		from, err = f.store.Scan(from, to, core.Limit{Keys: 4096, Bytes: 1 << 20}, func(k, v []byte) bool {
+			key, _ := f.config.Kind.ParseJournalKey(k)
+			_ = f.previous.Add(key, v) // after an error the trees are built again
 			return true
 		})
 		if err != nil {
-			r.fail(to, err, out)
+			fail(err, out)
 		}
 	}
-	return t.previous
+	return f.previous
 }
 
-// maxSaveBytes limits what one call of SaveTrees writes.
+// maxSaveBytes limits what one call of Save writes.
 const maxSaveBytes = 4 << 20
 
-// SaveTrees saves the exact trees, so that the next start needs no journal, and may have another number of shards. more is true if it must be
+// Save saves the exact trees, so that the next start needs no journal, and may have another number of shards. more is true if it must be
 // called again after a batch. It is meant for a clean shutdown, but has no effect on
 // later operation. It does not save empty trees, and removes saved trees that are
 // invalid.
-func (r *Replica) SaveTrees(out *core.Out) (more bool) {
-	t := &r.trees
+func (f *Forest) Save(out *core.Out) (more bool) {
 	size := 0
-	for ; t.nextSave < len(t.partitions); t.nextSave++ {
+	for ; f.nextSave < len(f.partitions); f.nextSave++ {
 		if size >= maxSaveBytes {
 			return true
 		}
-		switch p, pt := t.at(t.nextSave); {
+		switch p, pt := f.at(f.nextSave); {
 		case pt.saved == savedExact:
 		case pt.isWorthSaving():
-			size += r.saveExact(p, pt, out)
+			size += f.saveExact(p, pt, out)
 		case pt.saved != savedUnknown:
-			pt.removeSaved(p, out)
+			f.removeSaved(p, pt, out)
 		}
 	}
-	t.nextSave = 0
+	f.nextSave = 0
 	return false
+}
+
+// fail stops the node.
+func fail(err error, out *core.Out) {
+	out.Failed = errors.Join(out.Failed, fmt.Errorf("reading the saved hash trees: %w", err))
 }

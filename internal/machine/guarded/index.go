@@ -1,0 +1,224 @@
+package guarded
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// From core.FormatRestarts on, an owner derives two indexes from its records, and updates them in the batch of each change:
+//
+//   - A hash tree of each partition lets catch-up find the keys that differ (differences.go). It covers the key and the version of each
+//     value, because the rest of a record differs between owners.
+//   - The due index lets the sweeper find expired and deleted keys (due.go).
+//
+// Both only say where to look: each repair and each removal reads the record, and takes a round. One scan builds both indexes, so a
+// partition's due index is complete if it has a tree.
+
+const (
+	// dueStep is the precision of the due index. A key that is written all the time changes its entry only so often.
+	dueStep = 8 * time.Second
+
+	// buildKeys and buildBytes limit one step of building the indexes.
+	buildKeys  = 256
+	buildBytes = 256 << 10
+)
+
+// indexed is what the indexes have for a record. It is zero for a missing record.
+type indexed struct {
+	version uint64 // of the value; 0: there is none
+	due     dueTime
+}
+
+// dueTime is when a record can be removed, rounded down. The zero value means never.
+type dueTime struct {
+	kind core.GuardedDueKind
+	at   time.Duration
+}
+
+// index returns what the indexes must have for the record. The result is stored, so it must be the same in each release.
+func (r *record) index() indexed {
+	v := headOf(r.state).value
+	var due dueTime
+	switch {
+	case r.accepted == 0:
+	case !v.Exists() && !r.ages: // an older release has stored the delete
+		due = dueTime{core.GuardedDueDeleted, 0}
+	case !v.Exists():
+		due = dueTime{core.GuardedDueDeleted, r.born + keepOutcomes}
+	case v.TTL != 0:
+		due = dueTime{core.GuardedDueTTL, r.born + v.TTL + v.TTL/remoteclock.Drift}
+	case v.Expires != 0:
+		due = dueTime{core.GuardedDueExpiry, time.Duration(v.Expires)}
+	}
+	due.at = max(0, due.at).Truncate(dueStep)
+	return indexed{v.Version, due}
+}
+
+// hash returns the hash of a key in the tree. A deleted key has none, because some owners may have erased it already.
+func (x indexed) hash(key core.GuardedKey) merkle.Hash {
+	if x.version == 0 {
+		return merkle.Hash{}
+	}
+	var memory [128]byte
+	return merkle.HashOf(append(binary.BigEndian.AppendUint64(memory[:0], x.version), key.Data()...))
+}
+
+// entry returns the store key of a key's entry in the due index, or nil if it has none.
+func (d dueTime) entry(p ring.Partition, key core.GuardedKey) []byte {
+	if d.kind == 0 {
+		return nil
+	}
+	return core.GuardedDueKey(p, d.kind, int64(d.at), key)
+}
+
+// IndexOf returns the hash of a stored record and its entry in the due index or nil, for the simulator.
+func IndexOf(p ring.Partition, key core.GuardedKey, value []byte) (hash merkle.Hash, entry []byte) {
+	r, _ := decodeRecord(value)
+	x := r.index()
+	return x.hash(key), x.due.entry(p, key)
+}
+
+func (m *Machine) newForest(store core.Store) *forest.Forest {
+	c := &m.config
+	return forest.New(forest.Config{
+		Kind: core.GuardedTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
+		MinDepth: 1, Scan: m.indexRecords,
+	}, store)
+}
+
+// hasIndexes reports whether this node keeps the indexes. An older release would change the records without them.
+func (m *Machine) hasIndexes() bool {
+	return m.view.Guard != nil && m.view.Agreed >= core.FormatRestarts
+}
+
+// planTrees asks for a tree of each partition that the guard gives to this disk.
+func (m *Machine) planTrees() {
+	if g := m.view.Guard; g != nil {
+		self := decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
+		m.trees.SetPartitions(g.Partitions(), m.view.Agreed, func(p ring.Partition) bool { return m.hasIndexes() && g.Owns(self, p) })
+	}
+}
+
+// putRecord stores a record that was loaded with the state old, and returns the batch that makes this durable.
+func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *core.Out) uint64 {
+	after := r.index()
+	m.updateIndexes(key, r.indexed, after, out)
+	r.indexed = after
+	return m.records.replace(key, old, r.encode(), out)
+}
+
+// removeRecord removes a record that was loaded.
+func (m *Machine) removeRecord(key core.GuardedKey, r *record, out *core.Out) {
+	m.updateIndexes(key, r.indexed, indexed{}, out)
+	m.records.replace(key, r.state, nil, out)
+}
+
+func (m *Machine) updateIndexes(key core.GuardedKey, before, after indexed, out *core.Out) {
+	if before.version != after.version {
+		m.trees.Update(key.Data(), out, func() (_, _ merkle.Hash) { return before.hash(key), after.hash(key) })
+	}
+	if before.due != after.due && m.hasIndexes() {
+		m.moveEntry(key, before.due, after.due, out)
+	}
+}
+
+// moveEntry replaces the entry of a key in the due index.
+func (m *Machine) moveEntry(key core.GuardedKey, from, to dueTime, out *core.Out) {
+	p := m.partitionOf(key)
+	if entry := from.entry(p, key); entry != nil {
+		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+	}
+	if entry := to.entry(p, key); entry != nil {
+		out.Writes = append(out.Writes, core.Write{Key: entry})
+	}
+}
+
+// indexRecords is the forest.Scan of guarded keys. It also adds the records to the due index.
+func (m *Machine) indexRecords(from, to []byte, limit core.Limit, out *core.Out) (found []forest.Record, next []byte) {
+	hasEntries := m.trees.TrustedTree(m.trees.PartitionAt(core.DataPosition(from))) != nil
+	next = m.records.scanLatest(from, to, limit, out, func(key core.GuardedKey, r record) {
+		x := r.index()
+		found = append(found, forest.Record{Key: key.Data(), Hash: x.hash(key), Bytes: len(r.state)})
+		m.indexer.bytes += len(key.Data()) + len(r.state)
+		if !hasEntries {
+			m.moveEntry(key, dueTime{}, x.due, out)
+		}
+	})
+	return found, next
+}
+
+// repairIndexes handles records that the disk has lost.
+func (m *Machine) repairIndexes(d core.Damage, out *core.Out) {
+	if d.More {
+		m.trees.DistrustAll(out)
+	}
+	for _, key := range d.Keys {
+		switch p, _, isEntry := core.ParseGuardedDueKey(key); {
+		case isEntry && m.trees.InShard(p): // if its record has changed, the sweeper removes it again
+			out.Writes = append(out.Writes, core.Write{Key: key})
+		case core.IsGuardedKey(key):
+			m.trees.Distrust(m.trees.PartitionAt(core.DataPosition(key)), out)
+		default:
+			m.trees.HandleLostJournal(key, out)
+		}
+	}
+}
+
+// SaveTrees is forest.Forest.Save.
+func (m *Machine) SaveTrees(out *core.Out) (more bool) { return m.trees.Save(out) }
+
+// Scrub is forest.Forest.Scrub.
+func (m *Machine) Scrub(p ring.Partition) { m.trees.Scrub(p) }
+
+// Tree is forest.Forest.TrustedTree.
+func (m *Machine) Tree(p ring.Partition) *merkle.Tree { return m.trees.TrustedTree(p) }
+
+// awaitsTree reports whether the tree of an owned partition is being loaded or built. Comparisons wait for it, because without it all
+// owners would have to read all their records.
+func (m *Machine) awaitsTree(p ring.Partition) bool {
+	return !m.indexer.isIdle() && m.trees.TrustedTree(p) == nil
+}
+
+// indexer loads or builds the indexes in the background.
+type indexer struct {
+	m     *Machine
+	slot  admission.Slot
+	gate  core.PrefetchGate
+	bytes int // that the present step has read
+}
+
+// isIdle reports whether there is nothing to build, or no space for it.
+func (x *indexer) isIdle() bool { return x.m.trees.Report().Building == 0 || !x.m.space.HasSpace() }
+
+// nextStep returns when tick is due.
+func (x *indexer) nextStep() time.Duration {
+	if x.isIdle() {
+		return core.Never
+	}
+	return max(x.m.pool.RetryAt(&x.slot), x.gate.RetryAt())
+}
+
+func (x *indexer) tick(now core.Now, out *core.Out) {
+	m := x.m
+	if x.isIdle() {
+		m.pool.Release(now.Mono, &x.slot)
+		return
+	}
+	limit := core.Limit{Keys: buildKeys, Bytes: buildBytes}
+	if !x.gate.Ready(out, func() core.Prefetch { return m.trees.Prefetch(limit) }) || !m.pool.MayStep(now.Mono, &x.slot) {
+		return
+	}
+	x.gate.Reset()
+	x.bytes = admission.MessageCost
+	m.trees.Build(limit, out)
+	m.pool.Charge(now.Mono, &x.slot, x.bytes)
+	m.pool.Release(now.Mono, &x.slot)
+}

@@ -1,0 +1,192 @@
+package guarded
+
+import (
+	"math"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// countingStore counts the records of guarded keys that are read.
+type countingStore struct {
+	core.Store
+	reads *int
+}
+
+func (s countingStore) count(key []byte) {
+	if core.IsGuardedKey(key) {
+		*s.reads++
+	}
+}
+
+func (s countingStore) Get(key []byte) ([]byte, error) {
+	s.count(key)
+	return s.Store.Get(key)
+}
+
+func (s countingStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+	return s.Store.Scan(from, to, limit, func(key, value []byte) bool {
+		s.count(key)
+		return f(key, value)
+	})
+}
+
+func (c *cluster) countRecords(name id.Node, counts func(key []byte) bool) (n int) {
+	_, err := c.nodes[name].store.Scan([]byte{0}, []byte{0xff}, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, _ []byte) bool {
+		if counts(key) {
+			n++
+		}
+		return true
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return n
+}
+
+func isDueEntry(key []byte) bool {
+	_, _, ok := core.ParseGuardedDueKey(key)
+	return ok
+}
+
+func isNoTree(key []byte) bool { return !core.IsGuardedIndexKey(key) || isDueEntry(key) }
+
+// setMany writes keys through the first of some nodes. The others never hear of them.
+func (c *cluster) setMany(nodes, prefix string, n int, v core.GuardedValue) {
+	for i := range n {
+		c.key = prefix + strconv.Itoa(i)
+		r := c.write(id.Node(nodes[:1]), core.GuardedWrite{Value: v})
+		if c.Deliver(among(nodes)); !r.won() {
+			c.t.Fatalf("a write through %s has ended with %v", nodes, r.Code)
+		}
+		c.Queue = nil
+	}
+}
+
+// crashOwners restarts the owners, without the sweepers that read all records.
+func (c *cluster) crashOwners() {
+	for _, name := range each("abc") {
+		c.restart(name)
+		c.nodes[name].sweeper.restart(core.Never)
+	}
+	c.reads = 0
+}
+
+func newFilledCluster(t *testing.T, keys int) *cluster {
+	c := newCluster(t, "abc")
+	c.run("abc", time.Second)
+	c.setMany("abc", "old", keys, value("x"))
+	return c
+}
+
+// requireSameCost fails if ten times the keys cause more than twice the reads.
+func requireSameCost(t *testing.T, job func(*cluster)) {
+	small, large := newFilledCluster(t, 300), newFilledCluster(t, 3000)
+	job(small)
+	job(large)
+	t.Logf("%d records are read with 300 keys, and %d with 3,000", small.reads, large.reads)
+	if small.reads == 0 || large.reads > 2*small.reads {
+		t.Error("the reads depend on the unchanged keys")
+	}
+}
+
+func (c *cluster) requireCaughtUp(name id.Node) {
+	c.t.Helper()
+	n := c.nodes[name]
+	if lag := n.Report(core.Now{Mono: c.Now}).Lag; lag != (core.Lag{}) || n.Tree(0).Root() != c.nodes["a"].Tree(0).Root() {
+		c.t.Errorf("%v has not caught up: %+v", name, lag)
+	}
+}
+
+func TestCatchUpReadsWhatWasMissed(t *testing.T) {
+	requireSameCost(t, func(c *cluster) {
+		c.setMany("ab", "old", 60, value("y"))
+		c.setMany("ab", "old", 20, core.GuardedValue{})
+		c.setMany("ab", "new", 40, value("z"))
+		c.compare = time.Minute
+		c.crashOwners()
+		c.run("abc", 10*time.Second)
+		c.requireCaughtUp("c")
+		for key, want := range map[string]string{"old0": "", "old59": "y", "old60": "x", "new39": "z"} {
+			if got := c.stored("c", key).value.Data; string(got) != want {
+				t.Errorf("c has %q for %s; want %q", got, key, want)
+			}
+		}
+	})
+}
+
+func TestCatchUpWithManyDifferencesInEachCell(t *testing.T) {
+	c := newFilledCluster(t, 0)
+	c.setMany("ab", "new", 3000, value("x"))
+	c.compare = time.Minute
+	c.restart("c")
+	c.run("abc", 10*time.Second)
+	c.requireCaughtUp("c")
+}
+
+func TestCatchUpFromOwnersWithoutTrees(t *testing.T) {
+	c := newFilledCluster(t, 10)
+	c.setMany("ab", "new", 100, value("x"))
+	c.nodes["a"].full, c.nodes["b"].full = true, true // so they load no trees
+	c.compare = time.Minute
+	c.crashOwners()
+	if c.run("abc", 10*time.Second); c.countRecords("c", core.IsGuardedKey) != 110 {
+		t.Errorf("c has %d records; want 110", c.countRecords("c", core.IsGuardedKey))
+	}
+}
+
+// setGarbage writes 90 keys that are gone within 20 seconds.
+func (c *cluster) setGarbage() {
+	byWall := value("x")
+	byWall.Expires = int64(c.Now + 20*time.Second)
+	byAge := byWall
+	byAge.TTL = 20 * time.Second
+	c.setMany("abc", "wall", 30, byWall)
+	c.setMany("abc", "age", 60, byAge)
+	c.setMany("abc", "age", 30, core.GuardedValue{})
+}
+
+func (c *cluster) requireCleanedUp(keys int) {
+	c.t.Helper()
+	c.run("abc", 6*time.Minute)
+	for _, name := range each("abc") {
+		if records, entries := c.countRecords(name, core.IsGuardedKey), c.countRecords(name, isDueEntry); records != keys || entries != 0 {
+			c.t.Errorf("%v has %d records and %d due entries; want %d and 0", name, records, entries, keys)
+		}
+	}
+}
+
+func TestExpiryReadsWhatIsDue(t *testing.T) {
+	requireSameCost(t, func(c *cluster) {
+		keys := c.countRecords("a", core.IsGuardedKey)
+		c.setGarbage()
+		c.crashOwners()
+		c.requireCleanedUp(keys)
+	})
+}
+
+func TestIndexesAreBuiltAfterAnUpgrade(t *testing.T) {
+	c := newCluster(t, "abc")
+	agree := func(f core.Format) {
+		for _, name := range each("abc") {
+			c.setView(name, func(v *core.View) { v.Agreed = f })
+		}
+	}
+	agree(core.FormatLines)
+	c.setMany("abc", "old", 600, value("x"))
+	c.setGarbage()
+	c.crashOwners()
+	if c.run("abc", time.Second); c.countRecords("a", core.IsGuardedIndexKey) != 0 {
+		t.Fatal("a has records that release 0.7 does not know")
+	}
+	agree(core.FormatRestarts)
+	c.step("a", c.nodes["a"].Tick)
+	c.setMany("abc", "old", 100, value("y")) // on both sides of the cursor of a
+	c.requireCleanedUp(600)
+	if c.requireCaughtUp("b"); c.nodes["a"].Tree(0).Keys() != 600 {
+		t.Errorf("the tree has %d keys; want 600", c.nodes["a"].Tree(0).Keys())
+	}
+}
