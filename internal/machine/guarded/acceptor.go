@@ -303,8 +303,8 @@ func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []core.KeyRan
 			ranges = append(ranges, r)
 		}
 	}
-	limit = q.Bounded().Limit
-	limit.Only = core.KeyFilter{Prefix: string(q.Prefix), Database: q.Database}
+	limit = q.ScanLimit()
+	limit.Only.Database = q.Database
 	return ranges, limit
 }
 

@@ -22,7 +22,11 @@
 //	list.go         a client's list of keys
 //	copy.go         a new owner copies its partitions
 //	catchup.go      an owner gets the writes that it has missed
+//	differences.go  it finds them by comparing hash trees
+//	index.go        the hash trees and the due index
 //	sweep.go        expired values and unneeded records are removed
+//	due.go          the due index says where they are
+//	erasure.go      the owners erase the record of a deleted key
 //
 // # Decisions
 //

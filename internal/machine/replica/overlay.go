@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -153,12 +154,15 @@ type keyedRecord struct {
 // of this durable.
 func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, next []byte, batch uint64, err error) {
 	invariant.Require(!o.sealed, "no records are scanned between an ingest and the end of its batch")
-	var stored []core.Write
+	var stored []keyedRecord
+	var malformed error
 	next, err = o.base.Scan(from, to, limit, func(k, v []byte) bool {
-		stored = append(stored, core.Write{Key: k, Value: v})
-		return true
+		var e keyedRecord
+		e, malformed = decodeScanned(k, v, &limit)
+		stored = append(stored, e)
+		return malformed == nil
 	})
-	if err != nil {
+	if err = cmp.Or(err, malformed); err != nil {
 		return nil, nil, 0, err
 	}
 	end := to
@@ -168,10 +172,7 @@ func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, 
 	size := 0
 	found = make([]keyedRecord, 0, len(stored))
 	for w := (scanMerger{overlay: o, stored: stored, pending: o.pendingKeys(from, end)}); w.more(); {
-		e, ok, f, err := w.next()
-		if err != nil {
-			return nil, nil, 0, err
-		}
+		e, ok, f := w.next()
 		if len(found) > 0 && (len(found) >= limit.Keys || size >= limit.Bytes) {
 			return found, e.key, batch, nil
 		}
@@ -182,6 +183,23 @@ func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, 
 		}
 	}
 	return found, next, batch, nil
+}
+
+// decodeScanned decodes a record of a scan. It is empty if the limit does not ask for it, and has no data if the value is borrowed.
+func decodeScanned(key, value []byte, limit *core.Limit) (e keyedRecord, err error) {
+	e.key = key
+	if !limit.Only.Matches(key) {
+		return e, nil
+	}
+	e.record, err = decodeRecord(value)
+	if !limit.Borrows {
+		e.stored = value
+		return e, err
+	}
+	for i := range e.record.set.Versions {
+		e.record.set.Versions[i].Data = nil
+	}
+	return e, err
 }
 
 // pendingKeys returns the keys in [from, to) that have pending writes, sorted and
@@ -201,7 +219,7 @@ func (o *overlay) pendingKeys(from, to []byte) []string {
 // both have a key, the pending one is used.
 type scanMerger struct {
 	overlay *overlay
-	stored  []core.Write
+	stored  []keyedRecord
 	pending []string
 }
 
@@ -209,20 +227,19 @@ func (w *scanMerger) more() bool { return len(w.stored) > 0 || len(w.pending) > 
 
 // next returns the next record, and the batch that makes this state durable. ok is
 // false if the record was removed.
-func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64, err error) {
-	if len(w.pending) > 0 && (len(w.stored) == 0 || w.pending[0] <= string(w.stored[0].Key)) {
+func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64) {
+	if len(w.pending) > 0 && (len(w.stored) == 0 || w.pending[0] <= string(w.stored[0].key)) {
 		key := w.pending[0]
 		w.pending = w.pending[1:]
-		if len(w.stored) > 0 && string(w.stored[0].Key) == key {
+		if len(w.stored) > 0 && string(w.stored[0].key) == key {
 			w.stored = w.stored[1:]
 		}
 		c := &w.overlay.cache
 		p := &c.entries[c.index[key]]
 		invariant.Check(p.key == key && p.batch != 0, "a write stays in the cache until it is durable")
-		return keyedRecord{key: []byte(key), record: p.decoded()}, !p.deleted, p.batch, nil
+		return keyedRecord{key: []byte(key), record: p.decoded()}, !p.deleted, p.batch
 	}
-	s := w.stored[0]
+	e = w.stored[0]
 	w.stored = w.stored[1:]
-	r, err := decodeRecord(s.Value)
-	return keyedRecord{key: s.Key, record: r, stored: s.Value}, err == nil, 0, err
+	return e, true, 0
 }

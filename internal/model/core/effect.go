@@ -79,6 +79,8 @@ type Limit struct {
 	// Only lets the engine skip the records that it does not match. The scan may still pass some of them, even outdated or
 	// removed ones, so the caller must use only their keys, as a position.
 	Only KeyFilter
+	// Borrows says that the callback keeps no part of a value, so the engine need not copy it.
+	Borrows bool
 }
 
 // KeyFilter selects data records, hints and guarded records by the client's key. The zero value matches all records.

@@ -31,7 +31,14 @@ type ListOptions struct {
 
 // ScanLimit returns the limit with which a scan reads a page. It skips keys without the prefix.
 func (o *ListOptions) ScanLimit() Limit {
-	return Limit{Keys: o.Limit.Keys, Bytes: o.Limit.Bytes, Only: KeyFilter{Prefix: string(o.Prefix)}}
+	limit := o.Bounded().Limit
+	limit.Only.Prefix = string(o.Prefix)
+	if !o.Data {
+		// The values are neither copied nor sent, so a small page would spend most of its time on the seek and the messages.
+		limit.Borrows = true
+		limit.Bytes *= 4
+	}
+	return limit
 }
 
 // UsesRowIndex reports whether only a node with a complete index of its rows may answer.

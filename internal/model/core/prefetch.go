@@ -27,6 +27,7 @@ const maxPrefetchBytes = 4 << 20
 
 // PrefetchScan returns a Prefetch for one Store.Scan.
 func PrefetchScan(from, to []byte, limit Limit) Prefetch {
+	limit.Borrows = true
 	return func(r Reader) { _, _ = r.Scan(from, to, limit, func(_, _ []byte) bool { return true }) }
 }
 
@@ -40,6 +41,7 @@ func PrefetchRanges(ranges []KeyRange, limit Limit) Prefetch {
 	}
 	return func(r Reader) {
 		left := limit
+		left.Borrows = true
 		for i := 0; i < len(ranges) && left.Keys > 0 && left.Bytes > 0; i++ {
 			_, _ = r.Scan(ranges[i].From, ranges[i].To, left, func(key, value []byte) bool {
 				left.Keys--

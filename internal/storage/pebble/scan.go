@@ -27,7 +27,12 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 	var stored *pebble.Iterator
 	logged := e.log.Range(from, to, limit, func() { stored, err = e.db.NewIter(&bounds) })
 	if err == nil {
-		next, err = scanWithin(limit, stored, logged, func(key, value []byte) bool { return f(clone(key), clone(value)) })
+		next, err = scanWithin(limit, stored, logged, func(key, value []byte) bool {
+			if !limit.Borrows {
+				value = clone(value)
+			}
+			return f(clone(key), value)
+		})
 	}
 	if err != nil {
 		return nil, e.stopEngine(err)
