@@ -360,12 +360,12 @@ func TestBadRequests(t *testing.T) {
 		{"put without a key", http.MethodPost, PutPath, `{` + oneVersion + `}`, http.StatusBadRequest, "either key or key_base64"},
 		{"put of nothing", http.MethodPost, PutPath, `{"key":"a"}`, http.StatusBadRequest, "either value"},
 		{"put of a text", http.MethodPost, PutPath, `{"key":"a","value":"b"}`, http.StatusBadRequest, `value is of the type string; it must be an object; example: {"key": "cart", "value"`},
-		{"a bad time", http.MethodPost, PutPath, `{"key":"a","value":{"timestamp":"yesterday"}}`, http.StatusBadRequest, `request: value.timestamp is "yesterday"; it must be a string in RFC 3339 format such as "2006-01-02T15:04:05Z"; example:`},
-		{"a number for a time", http.MethodPost, PutPath, `{"key":"a","value":{"timestamp":7}}`, http.StatusBadRequest, `value.timestamp is 7; it must be a string in RFC 3339 format`},
-		{"a bool for a time", http.MethodPost, PutPath, `{"key":"a","versions":[{"timestamp":true}]}`, http.StatusBadRequest, `versions.timestamp is true; it must be a string in RFC 3339`},
-		{"an object for a time", http.MethodPost, GossipPath, `{"from_node":"n1","members":[{"timestamp":{}}]}`, http.StatusBadRequest, `members.timestamp is {}; it must be a string in RFC 3339`},
+		{"a bad time", http.MethodPost, PutPath, `{"key":"a","value":{"timestamp":"yesterday"}}`, http.StatusBadRequest, `timestamp is "yesterday"; it must be a string in RFC 3339 format such as "2006-01-02T15:04:05Z"; example:`},
+		{"a number for a time", http.MethodPost, PutPath, `{"key":"a","value":{"timestamp":7}}`, http.StatusBadRequest, `timestamp is 7; it must be a string in RFC 3339 format`},
+		{"a bool for a time", http.MethodPost, PutPath, `{"key":"a","versions":[{"timestamp":true}]}`, http.StatusBadRequest, `timestamp is true; it must be a string in RFC 3339`},
+		{"an object for a time", http.MethodPost, GossipPath, `{"from_node":"n1","members":[{"timestamp":{}}]}`, http.StatusBadRequest, `timestamp is {}; it must be a string in RFC 3339`},
 		{"bad data", http.MethodPost, PutPath, `{"key":"a","value":{"data":5}}`, http.StatusBadRequest, "value.data is of the type number; it must be a string in base64 with padding"},
-		{"data without padding", http.MethodPost, PutPath, `{"key":"a","value":{"data":"YQ"}}`, http.StatusBadRequest, `value.data is "YQ"; it must be a string in base64 with padding`},
+		{"data without padding", http.MethodPost, PutPath, `{"key":"a","value":{"data":"YQ"}}`, http.StatusBadRequest, `data is "YQ"; it must be a string in base64 with padding`},
 		{"data as a list", http.MethodPost, PutPath, `{"key":"a","value":{"data":[1,2]}}`, http.StatusBadRequest, "value.data is of the type array; it must be a string in base64 with padding"},
 		{"a bad counter", http.MethodPost, PutPath, `{"key":"a","value":{"vector_clock":{"a":-1}}}`, http.StatusBadRequest, "an entry of value.vector_clock is the number -1; it must be an integer between 0 and 18446744073709551615"},
 		{"a text for a counter", http.MethodPost, PutPath, `{"key":"a","value":{"vector_clock":{"a":"1"}}}`, http.StatusBadRequest, "an entry of value.vector_clock is of the type string; it must be an integer"},
@@ -635,7 +635,8 @@ func TestSlowCallers(t *testing.T) {
 						t.Errorf("the answer is %q: %v", answer, err)
 					}
 				}
-				if after := <-ended; after != 10*time.Second {
+				// Some Go versions wait half a second before they close a connection with an unread body.
+				if after := <-ended; after.Truncate(time.Second) != 10*time.Second {
 					t.Errorf("the connection ended after %v, want ten seconds", after)
 				}
 				close(l.conns)

@@ -21,16 +21,25 @@ func describe(err error) error {
 	return fmt.Errorf("%s is %s; it must be %s", fieldPath(bad.Field, bad.Type), given(bad), allowed(bad.Type))
 }
 
-// fieldPath returns the path of a field in the request. The path in the error of package json
-// also has the names of embedded structs, but no positions in lists and maps.
+// fieldPath returns the path of a field in the request. It omits what depends on the Go version: Go 1.26 adds
+// the names of embedded structs, and later versions add list indexes and map keys.
 func fieldPath(path string, t reflect.Type) string {
 	var names []string
 	for name := range strings.SplitSeq(path, ".") {
-		if first, _ := utf8.DecodeRuneInString(name); !unicode.IsUpper(first) {
+		if first, _ := utf8.DecodeRuneInString(name); unicode.IsLower(first) {
 			names = append(names, name)
 		}
+		if name == "vector" || name == "vector_clock" { // the rest is a map key
+			break
+		}
 	}
-	if path == "" || len(names) == 0 {
+	if len(names) == 0 {
+		switch t { // since Go 1.27, the errors of custom decoders have no path
+		case reflect.TypeFor[Data]():
+			return "data"
+		case reflect.TypeFor[Time]():
+			return "a timestamp"
+		}
 		return "the value"
 	}
 	entry := ""

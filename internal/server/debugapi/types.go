@@ -201,8 +201,7 @@ type Clock struct {
 // json would also accept for bytes.
 type Data []byte
 
-// UnmarshalText decodes base64. It returns an error to which package json adds the name of
-// the field.
+// UnmarshalText decodes base64. Its error has the type that describe converts.
 func (d *Data) UnmarshalText(text []byte) (err error) {
 	if *d, err = base64.StdEncoding.AppendDecode(nil, text); err != nil {
 		return typeError[Data](strconv.Quote(excerpt(text)))
@@ -213,8 +212,7 @@ func (d *Data) UnmarshalText(text []byte) (err error) {
 // Time is a time in RFC 3339 format with nanoseconds.
 type Time struct{ time.Time }
 
-// UnmarshalJSON decodes a time. It returns an error to which package json adds the name of
-// the field.
+// UnmarshalJSON decodes a time. Its error has the type that describe converts.
 func (t *Time) UnmarshalJSON(text []byte) error {
 	if len(text) > maxTimeBytes || t.Time.UnmarshalJSON(text) != nil {
 		return typeError[Time](excerpt(text))

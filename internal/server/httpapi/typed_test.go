@@ -66,7 +66,7 @@ func TestTypedRoutes(t *testing.T) {
 			{`POST {"add_base64":{"dmlzaXRz":1}}`, "200", `{"value":4}`},
 			{`POST {"add":{"name":1}}`, "409", `"outcome":"not_written"`},
 			{`POST {"put":{"a":"1"},"put_base64":{"YQ==":""}}`, "400", `\"a\" has two changes`},
-			{`POST {"put":{"n":5}}`, "400", `put has a number in a wrong place`},
+			{`POST {"put":{"n":5}}`, "400", `has a number in a wrong place`}, // "put" or "put.n", depending on the Go version
 			{`POST {"add_base64":{"a":1}}`, "400", `the field \"a\" is not in base64`},
 		},
 	} {

@@ -401,7 +401,8 @@ func TestSlowBody(t *testing.T) {
 						t.Errorf("the response does not contain %q: %s", want, answer)
 					}
 				}
-				if waited := time.Since(began); waited != headerTimeout+bodyTimeout {
+				// Some Go versions wait half a second before they close a connection with an unread body.
+				if waited := time.Since(began); waited.Truncate(time.Second) != headerTimeout+bodyTimeout {
 					t.Errorf("closed after %v, want %v", waited, headerTimeout+bodyTimeout)
 				}
 			})
