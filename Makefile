@@ -6,6 +6,9 @@ GO := go
 # the race detector.
 export CGO_ENABLED := 0
 
+# Without this tag, a dependency of pebble refuses to compile with a Go version that is newer than itself.
+ANY_GO := -tags untested_go_version
+
 # Pinned tools. The Go tool builds each of them once on a machine; the linters take up to eight minutes.
 ROOT := $(CURDIR)
 LINT := $(GO) tool -modfile=$(ROOT)/tools/go.mod golangci-lint
@@ -45,11 +48,11 @@ help help-all:
 
 .PHONY: build
 build: ## build bin/dynamo
-	@$(GO) build -o bin/dynamo ./cmd/dynamo
+	@$(GO) build $(ANY_GO) -o bin/dynamo ./cmd/dynamo
 
 .PHONY: test
 test: ## the quick tests, which need only Go and git
-	@$(GO) test -vet=off ./...
+	@$(GO) test $(ANY_GO) -vet=off ./...
 
 .PHONY: slowest
 slowest: ## run the quick tests again, and list the ten slowest packages and tests

@@ -10,7 +10,7 @@ on:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 75
+    timeout-minutes: 100
     steps:
       - uses: actions/checkout@v4
         with:
@@ -19,3 +19,33 @@ jobs:
         with:
           go-version: 1.26.x
       - run: .ci/run
+
+  # The README's test command, with the latest patch of the oldest supported Go and with the latest Go.
+  quick:
+    if: github.server_url == 'https://github.com'
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-latest, macos-latest]
+        go: [1.26.x, stable]
+    runs-on: ${{ github.server_url == 'https://github.com' && matrix.runner || 'ubuntu-latest' }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: ${{ matrix.go }}
+          check-latest: true
+      - run: make test
+
+  # Only the tests of Windows-specific code; the others assume Unix.
+  windows:
+    if: github.server_url == 'https://github.com'
+    timeout-minutes: 15
+    runs-on: ${{ github.server_url == 'https://github.com' && 'windows-latest' || 'ubuntu-latest' }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+      - run: go test -run Windows ./internal/osutil/... ./internal/storage/vfs ./internal/storage/badger

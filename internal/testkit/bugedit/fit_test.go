@@ -124,7 +124,7 @@ func typeCheck(imports types.Importer, folder string, edits []edit) error {
 // compiledPackages returns an importer of all that the edited packages in the folders import. It reads the build cache.
 func compiledPackages(t *testing.T, folders ...string) types.Importer {
 	t.Helper()
-	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./" + bugFolder}
+	args := []string{"list", "-tags=untested_go_version", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./" + bugFolder}
 	for _, folder := range folders {
 		args = append(args, "./"+folder)
 	}

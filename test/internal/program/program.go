@@ -32,7 +32,7 @@ func Build(ctx context.Context, folder string) (program string, err error) {
 	// The flags are those of the environment, so that the build finds the packages that `go test`
 	// has compiled. Without the state of the repository, the program depends on the files alone.
 	// Without the tables for debuggers, it is linked much faster.
-	_, err = Go(ctx, ".", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, path)
+	_, err = Go(ctx, ".", "build", "-tags=untested_go_version", "-buildvcs=false", "-ldflags=-s -w", "-o", program, path)
 	return program, err
 }
 

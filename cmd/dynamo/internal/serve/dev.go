@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -279,11 +280,29 @@ func programName() string {
 	self, err := os.Executable()
 	switch {
 	case err == nil && strings.Contains(self, "go-build"): // go run builds in such a directory
-		return "go run ./cmd/dynamo"
+		var build []debug.BuildSetting
+		if info, ok := debug.ReadBuildInfo(); ok {
+			build = info.Settings
+		}
+		return goRun(build, runtime.GOOS)
 	case strings.ContainsRune(os.Args[0], filepath.Separator) && runtime.GOOS == "windows": // its shells take no command in quotes
 		return os.Args[0]
 	case strings.ContainsRune(os.Args[0], filepath.Separator):
 		return shell.Word(os.Args[0])
 	}
 	return "dynamo"
+}
+
+// goRun returns the go run command that repeats a build. With other settings, Go would compile for minutes, or fail.
+func goRun(build []debug.BuildSetting, system string) string {
+	command := "go run"
+	for _, s := range build {
+		switch {
+		case s.Key == "-tags":
+			command += " -tags " + shell.Word(s.Value)
+		case s.Key == "CGO_ENABLED" && s.Value == "0" && system != "windows": // Windows shells lack this syntax
+			command = "CGO_ENABLED=0 " + command
+		}
+	}
+	return command + " ./cmd/dynamo"
 }

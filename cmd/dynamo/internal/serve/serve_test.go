@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
@@ -17,6 +18,18 @@ func TestClusterMismatch(t *testing.T) {
 	} {
 		if got := clusterMismatch(dynamo.Layout{Replicas: of[0], Partitions: of[1]}, config); got != want {
 			t.Errorf("%v: %q, want %q", of, got, want)
+		}
+	}
+}
+
+func TestGoRunRepeatsTheBuild(t *testing.T) {
+	build := []debug.BuildSetting{{Key: "-tags", Value: "untested_go_version"}, {Key: "CGO_ENABLED", Value: "0"}}
+	for system, want := range map[string]string{
+		"darwin":  "CGO_ENABLED=0 go run -tags untested_go_version ./cmd/dynamo",
+		"windows": "go run -tags untested_go_version ./cmd/dynamo",
+	} {
+		if got := goRun(build, system); got != want {
+			t.Errorf("%s: %q, want %q", system, got, want)
 		}
 	}
 }
