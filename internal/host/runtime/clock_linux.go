@@ -1,19 +1,5 @@
 package runtime
 
-import (
-	"time"
+import "golang.org/x/sys/unix"
 
-	"golang.org/x/sys/unix"
-)
-
-// bootClock returns the clock that Linux keeps running while the machine is
-// suspended.
-func bootClock(began time.Time) func() time.Duration {
-	return func() time.Duration {
-		var t unix.Timespec
-		if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-			return time.Since(began) // a kernel or sandbox without that clock
-		}
-		return time.Duration(t.Nano())
-	}
-}
+const bootClockID = unix.CLOCK_BOOTTIME
