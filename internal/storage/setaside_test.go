@@ -28,7 +28,11 @@ func TestSetAside(t *testing.T) {
 	if after.Instance == before.Instance {
 		t.Errorf("the instance is still %x", after.Instance)
 	}
-	if want := filepath.Join(o.Dir, fmt.Sprintf("aside-%016x-red", before.Instance)); folder != want {
+	dir, err := filepath.EvalSymlinks(o.Dir) // on macOS, the temporary directory is behind a link
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := filepath.Join(dir, fmt.Sprintf("aside-%016x-red", before.Instance)); folder != want {
 		t.Errorf("the data is in %s; want %s", folder, want)
 	}
 	checkAside(t, vfs.OS(), o.Dir, before)

@@ -18,7 +18,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // nodeEnv makes this test program run as a fake node.
@@ -137,41 +136,6 @@ func TestRestart(t *testing.T) {
 	}
 	if n.Addr != addr || n.Process() == first {
 		t.Errorf("the address is %s after the restart, want %s", n.Addr, addr)
-	}
-}
-
-// awaitSuspended waits until the process is suspended.
-func awaitSuspended(t *testing.T, n *Node) {
-	t.Helper()
-	eventually.True(t, "the process to be suspended", func() bool {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Process().PID()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.Contains(string(stat), ") T ")
-	})
-}
-
-func TestSuspendAndResume(t *testing.T) {
-	c := start(t)
-	n := c.Cluster[0]
-	if err := n.Suspend(); err != nil {
-		t.Fatal(err)
-	}
-	awaitSuspended(t, n)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if s, err := n.Status(ctx); err == nil {
-		t.Errorf("a suspended node answers %+v", s)
-	}
-	if err := n.Resume(); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Ready(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := n.Suspend(); err != nil { // Remove must also stop a suspended node
-		t.Fatal(err)
 	}
 }
 

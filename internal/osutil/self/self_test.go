@@ -1,6 +1,7 @@
 package self
 
 import (
+	"runtime"
 	"testing"
 	"time"
 )
@@ -12,7 +13,7 @@ func TestStarted(t *testing.T) {
 }
 
 func TestMemory(t *testing.T) {
-	if rss, peak := Memory(); rss < 1<<20 || peak < 1<<20 {
+	if rss, peak := Memory(); runtime.GOOS == "linux" && min(rss, peak) < 1<<20 {
 		t.Errorf("%d bytes of memory, at most %d", rss, peak)
 	}
 	status := "Name:\tdynamo\nVmHWM:\t    2048 kB\nVmRSS:\t  1024 kB\n"

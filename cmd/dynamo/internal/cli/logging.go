@@ -58,9 +58,14 @@ func (l *Logging) handler(w, stream io.Writer, level slog.Level) slog.Handler {
 	case l.Format == "json":
 		return slog.NewJSONHandler(safejson.Writer{To: w}, &slog.HandlerOptions{Level: level, ReplaceAttr: withUnit})
 	case l.Format == "auto" && IsTerminal(stream):
-		return tint.NewTextHandler(w, &tint.Options{Level: level, NoColor: !Colours(stream), ReplaceAttr: withoutCommands})
+		return terminalHandler(w, level, Colours(stream))
 	}
 	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
+}
+
+// terminalHandler returns the handler for a log that people read on a terminal.
+func terminalHandler(w io.Writer, level slog.Level, colours bool) slog.Handler {
+	return tint.NewTextHandler(w, &tint.Options{Level: level, NoColor: !colours, ReplaceAttr: withoutCommands})
 }
 
 // withUnit converts durations in JSON to text with a unit. They would be numbers otherwise.

@@ -32,16 +32,10 @@ func TestDurationsInLogs(t *testing.T) {
 
 // Whatever somebody wrote into a key or a name, it cannot send commands to the terminal of an operator.
 func TestTextStaysTextOnTerminals(t *testing.T) {
-	t.Setenv("NO_COLOR", "")
-	terminal, err := os.Open("/dev/ptmx")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = terminal.Close() }()
 	const title = "\x1b]0;title\a and\nmore"
 	var log, failed strings.Builder
 	shown := Page{Coloured: true}
-	logger := slog.New((&Logging{Format: "auto"}).handler(&log, terminal, slog.LevelDebug))
+	logger := slog.New(terminalHandler(&log, slog.LevelDebug, true))
 	logger.With("with", title).Warn("message "+title, "key", title, "escaped", `\x1b]0;title`, "blank", `a \x1b]0;title`, "error", errors.New(title), "plain", "a b")
 	for _, want := range []string{"WRN", `plain`, `"a b"`, `\x1b]0;title\a and\nmore`} {
 		if !strings.Contains(log.String(), want) {
