@@ -17,10 +17,19 @@ const (
 	// unfinishedIdentityName is the identity of a directory that is not complete yet.
 	unfinishedIdentityName = "identity.json.tmp"
 	lockName               = "LOCK"
-	// lostName is a folder that the system creates in the root of a file system. That
-	// root may be used as a data directory.
-	lostName = "lost+found"
 )
+
+// IsSystemEntry reports whether a name is hidden, or is one that an operating system or a file server adds to
+// directories. A directory with only such entries counts as empty, and nodes never touch them.
+func IsSystemEntry(name string) bool {
+	switch strings.ToLower(name) {
+	case "lost+found", // Unix
+		"system volume information", "$recycle.bin", "desktop.ini", "thumbs.db", // Windows
+		"~snapshot", "#snapshot", "#recycle", "@eadir": // file servers
+		return true
+	}
+	return strings.HasPrefix(name, ".")
+}
 
 // maxIdentityBytes limits how much of an identity file is read. A node ID has at most
 // 64 characters, and the other fields are short.
@@ -114,7 +123,7 @@ func (d directory) inspect() (contents, error) {
 			found.complete = true
 		case name == unfinishedIdentityName:
 			unfinished = true
-		case name == lockName, name == lostName, name == unfinishedMigrationName:
+		case name == lockName, name == unfinishedMigrationName, IsSystemEntry(name):
 		case strings.HasPrefix(name, asidePrefix):
 			aside = append(aside, name)
 		case isEngine(name, d.drivers):

@@ -226,13 +226,19 @@ func TestNotADirectory(t *testing.T) {
 }
 
 // TestRootOfFileSystem checks that the data directory may be the root of a file system,
-// where the system keeps a folder of its own.
+// where the system keeps entries of its own.
 func TestRootOfFileSystem(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "lost+found"), 0o700); err != nil {
-		t.Fatal(err)
+	entries := map[string]string{
+		"lost+found/1": "a", ".snapshot/daily": "b", ".zfs/shares": "c", ".DS_Store": "d", "System Volume Information/log": "e", "$Recycle.Bin/1": "f",
 	}
+	writeFiles(t, dir, entries)
 	start(t, storage.Options{Engine: "red", Node: "n1", Dir: dir})
+	for name, want := range entries {
+		if got, err := os.ReadFile(filepath.Join(dir, name)); string(got) != want {
+			t.Errorf("%s has %q after the start: %v", name, got, err)
+		}
+	}
 }
 
 // TestUnfinishedStart starts with another engine and node ID after a first start that

@@ -70,6 +70,7 @@ func (k keptTables) load() (all []*excerpt, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	names = slices.DeleteFunc(names, storage.IsSystemEntry)
 	slices.Sort(names)
 	for _, name := range slices.Backward(names) {
 		x := &excerpt{o: k.o, folder: k.path(keptFolder, name)}
