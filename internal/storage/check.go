@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -120,7 +121,7 @@ type faultSorter struct {
 // Fault implements Examiner. It looks at the text, because the libraries of engines do not wrap all errors.
 func (s *faultSorter) Fault(f Fault) {
 	own := []syscall.Errno{syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
-	if slices.ContainsFunc(own, func(e syscall.Errno) bool { return strings.Contains(f.What, ": "+e.Error()) }) {
+	if slices.ContainsFunc(own, func(e syscall.Errno) bool { return oserr.InText(f.What, e) }) {
 		s.failure = cmp.Or(s.failure, fmt.Errorf("the check has failed, which says nothing about the data: %s; "+
 			"run it as the user of the node, with the node's limits of memory and open files", f.What))
 		return

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
@@ -46,9 +47,9 @@ func Open(o Options, drivers ...Driver) (Engine, Identity, error) {
 // advice returns what the user can do about an error of the operating system.
 func advice(err error) string {
 	switch {
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case oserr.Is(err, syscall.ENOSPC), oserr.Is(err, syscall.EDQUOT):
 		return "; the disk is full: free some disk space, or give the node another directory"
-	case errors.Is(err, syscall.EROFS):
+	case oserr.Is(err, syscall.EROFS):
 		return "; the file system is read-only: mount it for writing, or give the node another directory"
 	case errors.Is(err, fs.ErrPermission):
 		return "; let this user write there, or give the node another directory"

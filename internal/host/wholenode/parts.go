@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/server/grpcapi"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
@@ -353,7 +354,7 @@ func (s *Service) listen(addr string) (net.Listener, error) {
 		return s.options.Listen(addr)
 	}
 	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if oserr.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%s is in use; stop the program that listens there, or use another port, such as 0 for a free one: %w", addr, err)
 	}
 	return l, err

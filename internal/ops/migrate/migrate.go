@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -124,7 +125,7 @@ func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, e
 	}
 	r.from = r.dir.Identity().Engine
 	switch err := cmp.Or(r.run(ctx), r.dir.Close()); {
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case oserr.Is(err, syscall.ENOSPC), oserr.Is(err, syscall.EDQUOT):
 		return Result{}, fmt.Errorf("%[1]s: %[2]w; free some disk space and run the same command again, or remove the copy with dynamo migrate %[3]s --abort",
 			r.dir.Path(), err, shell.Word(r.dir.Path()))
 	case err != nil:

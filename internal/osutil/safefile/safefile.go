@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 )
 
 // Write writes a file, and returns when it is on the disk. A concurrent reader gets the whole old or new content. mode
@@ -34,7 +36,7 @@ func Write(path string, content []byte, mode fs.FileMode) error {
 
 // Rename gives a file that was synced its final name in the same folder, and returns when that is on the disk.
 func Rename(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
+	if err := oserr.RetryChange(func() error { return os.Rename(from, to) }); err != nil {
 		return err
 	}
 	return SyncName(to)

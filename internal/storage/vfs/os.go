@@ -12,4 +12,4 @@ type File = vfs.File
 type Category = vfs.DiskWriteCategory
 
 // OS returns the file system of the operating system.
-func OS() FS { return vfs.Default }
+func OS() FS { return forSystem(vfs.Default) }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 )
 
 const (
@@ -181,7 +182,7 @@ func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) err
 	}
 	if dial := nodehttp.DialError(err); dial != nil {
 		why := ""
-		if !errors.Is(err, syscall.ECONNREFUSED) {
+		if !oserr.Is(err, syscall.ECONNREFUSED) {
 			why = fmt.Sprintf(" (%v)", dial)
 		}
 		hint := "Start the node, or name other nodes with --addr, separated by commas."

@@ -23,6 +23,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
@@ -136,7 +137,7 @@ func (d *dev) config(i int) *dynamo.Config {
 func startDevNode(id string, port, i int, config *dynamo.Config) (*dynamo.Node, error) {
 	if port > 0 {
 		node, err := startAt(id, port+i, config)
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !oserr.Is(err, syscall.EADDRINUSE) {
 			return node, err
 		}
 	}

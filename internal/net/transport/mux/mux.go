@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 )
 
 // peerHead is the start of an HTTP/1.1 connection from another node.
@@ -233,7 +234,7 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+			if oserr.Is(err, syscall.EMFILE) || oserr.Is(err, syscall.ENFILE) {
 				m.closeIdleClient() // the process uses more file descriptors than LimitsFor expects
 			}
 			m.logger.Warn("cannot accept connection", "addr", ln.Addr().String(), "pause", pause, "error", err)

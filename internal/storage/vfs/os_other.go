@@ -1,0 +1,5 @@
+//go:build !windows
+
+package vfs
+
+func forSystem(base FS) FS { return base }
