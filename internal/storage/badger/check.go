@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	badger "github.com/dgraph-io/badger/v4"
 
@@ -97,11 +98,19 @@ func (c *checker) linkFiles() (dir string, err error) {
 		if info, err := e.Info(); err == nil && unusable(info) {
 			continue
 		}
-		if err := os.Symlink(filepath.Join(c.dir, e.Name()), filepath.Join(dir, e.Name())); err != nil {
+		if err := link(filepath.Join(c.dir, e.Name()), filepath.Join(dir, e.Name())); err != nil {
 			return "", errors.Join(err, os.RemoveAll(dir))
 		}
 	}
 	return dir, nil
+}
+
+// link gives a file a second name. On Windows it prefers a hard link, because symbolic links need a privilege.
+func link(file, name string) error {
+	if runtime.GOOS == "windows" && os.Link(file, name) == nil {
+		return nil
+	}
+	return os.Symlink(file, name)
 }
 
 // checkStore reads the store with badger, through the links in dir. It turns panics into
@@ -113,7 +122,8 @@ func (c *checker) checkStore(dir string) (err error) {
 		}
 	}()
 	o := Options{Options: storage.Options{CacheBytes: checkCacheBytes}, Folder: dir}.badgerOptions(c.log)
-	db, err := badger.OpenManaged(o.WithReadOnly(true).WithNumCompactors(0))
+	// The data directory is already locked, and badger has no read-only lock on Windows.
+	db, err := badger.OpenManaged(o.WithReadOnly(true).WithBypassLockGuard(true).WithNumCompactors(0))
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func removeUnusable(dir string) error {
 	for _, entry := range entries {
 		info, err := entry.Info()
 		if err == nil && unusable(info) {
-			err = os.Remove(filepath.Join(dir, entry.Name()))
+			err = vfs.OS().Remove(filepath.Join(dir, entry.Name()))
 		}
 		if err != nil {
 			return err
@@ -278,12 +278,7 @@ func write(txn *badger.Txn, w core.Write) error {
 
 // syncNewLogs syncs the folder if badger has created a new log.
 func (l *library) syncNewLogs() error {
-	d, err := os.Open(l.dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }() // it was only read and synced
-	names, err := d.Readdirnames(-1)
+	names, err := vfs.OS().List(l.dir)
 	if err != nil {
 		return err
 	}
@@ -299,7 +294,7 @@ func (l *library) syncNewLogs() error {
 	if logs == l.logs {
 		return nil
 	}
-	if err := d.Sync(); err != nil {
+	if err := vfs.SyncDir(vfs.OS(), l.dir); err != nil {
 		return err
 	}
 	l.logs = logs

@@ -2,7 +2,9 @@ package badger
 
 import (
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -32,6 +34,12 @@ func (l *badgerLogger) onError(f func(error)) {
 
 // Errorf implements badger.Logger.
 func (l *badgerLogger) Errorf(format string, args ...any) {
+	// badger empties a flushed log and then removes it, which fails on Windows while another program reads the file.
+	// No data is lost, and the next start removes the file.
+	if strings.HasPrefix(format, "while deleting file") && slices.ContainsFunc(args, isFailedRemoval) {
+		l.Warningf(format, args...)
+		return
+	}
 	err := fmt.Errorf(strings.TrimSpace(format), args...)
 	if strings.Contains(format, "retrying") {
 		l.retrying.Store(true)
@@ -40,6 +48,11 @@ func (l *badgerLogger) Errorf(format string, args ...any) {
 	if fail := l.callback.Load(); fail != nil {
 		(*fail)(err)
 	}
+}
+
+func isFailedRemoval(arg any) bool {
+	err, ok := arg.(*fs.PathError)
+	return ok && err.Op == "remove"
 }
 
 // Warningf implements badger.Logger.
