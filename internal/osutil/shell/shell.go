@@ -3,14 +3,39 @@ package shell
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 )
 
-// Word returns a text as one word for a Unix shell, without characters that disturb a terminal. It is for what the operator
+// Word returns a text as one word for the shells of this system, without characters that disturb a terminal. It is for what the operator
 // has chosen, such as paths and addresses.
 func Word(text string) string {
+	if runtime.GOOS == "windows" {
+		return windowsWord(text)
+	}
+	return unixWord(text)
+}
+
+// windowsWord uses double quotes, the only ones that both cmd and PowerShell know. The two have no common escape for
+// variables such as %NAME% and $NAME, so these remain.
+func windowsWord(text string) string {
+	if isPlain(text) && !strings.ContainsAny(text, "@,") { // PowerShell operators
+		return text
+	}
+	text = strings.Map(func(r rune) rune {
+		if r == '"' || !unicode.IsPrint(r) { // Windows allows neither quotes nor control characters in paths
+			return '?'
+		}
+		return r
+	}, text)
+	// Trailing backslashes would escape the closing quote unless they are doubled.
+	trailing := text[len(strings.TrimRight(text, `\`)):]
+	return `"` + text + trailing + `"`
+}
+
+func unixWord(text string) string {
 	switch {
 	case isPlain(text):
 		return text

@@ -19,7 +19,7 @@ func TestWord(t *testing.T) {
 	}
 	var words []string
 	for _, text := range texts {
-		words = append(words, Word(text))
+		words = append(words, unixWord(text))
 	}
 	line := `printf '%s\0' ` + strings.Join(words, " ")
 	if strings.ContainsFunc(line, func(r rune) bool { return !unicode.IsPrint(r) }) {
@@ -41,6 +41,21 @@ func TestArgument(t *testing.T) {
 	for _, text := range []string{"", "cart$(>made)", "a&b", "a b", "--addr=other:1", "%PATH%", "a\u2019b", "\xff", strings.Repeat("a", 41)} {
 		if got := Argument(text, "KEY"); got != "KEY" {
 			t.Errorf("%q is shown as %q", text, got)
+		}
+	}
+}
+
+func TestWindowsWord(t *testing.T) {
+	for text, want := range map[string]string{
+		"":              `""`,
+		"10.0.0.1:7171": `10.0.0.1:7171`,
+		"a:1,b:1":       `"a:1,b:1"`,
+		`certs\n1.yaml`: `"certs\n1.yaml"`,
+		`C:\R & D's\`:   `"C:\R & D's\\"`,
+		"a\"&b\x1b":     `"a?&b?"`,
+	} {
+		if got := windowsWord(text); got != want {
+			t.Errorf("%q is quoted as %s, want %s", text, got, want)
 		}
 	}
 }
