@@ -13,6 +13,8 @@ COPY dynamo /dynamo
 USER 65532:65532
 WORKDIR /data
 ENV DYNAMO_DATA=/data
+# There is no /tmp, and the volume is writable even if the root file system is read-only.
+ENV TMPDIR=/data
 VOLUME /data
 EXPOSE 7171
 # The check finds the node like other commands do: with DYNAMO_ADDR, DYNAMO_TLS_* and DYNAMO_CREDENTIALS_FILE.

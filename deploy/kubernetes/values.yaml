@@ -31,6 +31,11 @@ placement:
 # authority. The nodes' certificate must be for the names that docs/deploy.md lists. Empty: no TLS.
 tlsSecret: ""
 
+# Numeric user and group of the nodes. The group also owns the volumes. Set both to auto on OpenShift,
+# which assigns its own IDs and rejects others.
+user: 65532
+group: 65532
+
 # The caches take a quarter of the memory limit.
 resources:
   requests:

@@ -31,6 +31,8 @@ func TestImage(t *testing.T) {
 	r.putAndGet(program, began)
 	r.checkVersion(program, newVersion)
 	r.run(healthCheck...)
+	r.run(program, "export", "keys.jsonl")
+	r.run(program, "import", "keys.jsonl") // needs a temporary file
 	stop()
 	if r.command(healthCheck...).Run() == nil {
 		t.Error("the health check succeeds without a node")

@@ -379,6 +379,31 @@ func TestPlacement(t *testing.T) {
 	}
 }
 
+func TestUserAndGroup(t *testing.T) {
+	const unset = -1
+	for values, want := range map[string][3]int64{
+		"{image: dynamo}":                             {65532, 65532, 65532},
+		"{image: dynamo, user: null, group: null}":    {65532, 65532, 65532},
+		"{image: dynamo, user: 1000680000, group: 0}": {1000680000, 0, 0},
+		"{image: dynamo, user: auto, group: auto}":    {unset, unset, unset},
+	} {
+		o, err := render(t, values, present{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pod := o.set.Spec.Template.Spec.SecurityContext
+		got := [3]int64{unset, unset, unset}
+		for i, id := range []*int64{pod.RunAsUser, pod.RunAsGroup, pod.FSGroup} {
+			if id != nil {
+				got[i] = *id
+			}
+		}
+		if got != want || !*pod.RunAsNonRoot {
+			t.Errorf("%s: the security context is %v; want the IDs %v", values, pod, want)
+		}
+	}
+}
+
 // Settings keep their types.
 func TestChartSettings(t *testing.T) {
 	o, err := render(t, everything, present{})
@@ -447,8 +472,11 @@ func TestNotes(t *testing.T) {
 // The image needs no settings for its data.
 func TestImage(t *testing.T) {
 	text := read(t, "docker/Dockerfile")
-	got := settings(t, []string{find(t, `(?m)^ENV (.+)$`, text)}, "serve")
+	got := settings(t, []string{find(t, `(?m)^ENV (DYNAMO_.+)$`, text)}, "serve")
 	if volume := find(t, `(?m)^VOLUME (.+)$`, text); got["data"] != volume {
 		t.Errorf("the data is in %v, and the volume at %s", got["data"], volume)
+	}
+	if temporary := find(t, `(?m)^ENV TMPDIR=(.+)$`, text); temporary != got["data"] {
+		t.Errorf("temporary files are in %s, but only the volume is writable", temporary)
 	}
 }

@@ -38,9 +38,12 @@ spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- range $field, $id := dict "runAsUser" .Values.user "runAsGroup" .Values.group "fsGroup" .Values.group }}
+        {{- if ne (toString $id) "auto" }}
+        {{- /* After 'helm upgrade --reuse-values' the value may be missing. */}}
+        {{ $field }}: {{ kindIs "invalid" $id | ternary 65532 $id | int64 }}
+        {{- end }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
