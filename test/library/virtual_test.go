@@ -1,3 +1,5 @@
+//go:build long || race || simbugs
+
 package library
 
 import (
@@ -30,8 +32,6 @@ import (
 // results. At the end, the checks of package audit compare them with the promises of the database.
 //
 // The tests always use pebble, because most other engines cannot store data on the disks in memory.
-//
-// This file has no tests and no build tag, so that a test which is added with -overlay can use inLab.
 
 const (
 	virtualKeys    = 16
