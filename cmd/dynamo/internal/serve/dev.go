@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
@@ -135,7 +137,7 @@ func (d *dev) config(i int) *dynamo.Config {
 func startDevNode(id string, port, i int, config *dynamo.Config) (*dynamo.Node, error) {
 	if port > 0 {
 		node, err := startAt(id, port+i, config)
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !oserr.Is(err, syscall.EADDRINUSE) {
 			return node, err
 		}
 	}
@@ -279,11 +281,29 @@ func programName() string {
 	self, err := os.Executable()
 	switch {
 	case err == nil && strings.Contains(self, "go-build"): // go run builds in such a directory
-		return "go run ./cmd/dynamo"
+		var build []debug.BuildSetting
+		if info, ok := debug.ReadBuildInfo(); ok {
+			build = info.Settings
+		}
+		return goRun(build, runtime.GOOS)
 	case strings.ContainsRune(os.Args[0], filepath.Separator) && runtime.GOOS == "windows": // its shells take no command in quotes
 		return os.Args[0]
 	case strings.ContainsRune(os.Args[0], filepath.Separator):
 		return shell.Word(os.Args[0])
 	}
 	return "dynamo"
+}
+
+// goRun returns the go run command that repeats a build. With other settings, Go would compile for minutes, or fail.
+func goRun(build []debug.BuildSetting, system string) string {
+	command := "go run"
+	for _, s := range build {
+		switch {
+		case s.Key == "-tags":
+			command += " -tags " + shell.Word(s.Value)
+		case s.Key == "CGO_ENABLED" && s.Value == "0" && system != "windows": // Windows shells lack this syntax
+			command = "CGO_ENABLED=0 " + command
+		}
+	}
+	return command + " ./cmd/dynamo"
 }
