@@ -186,7 +186,7 @@ test/openapi/.tools/installed: test/openapi/requirements.txt examples/python/req
 
 .PHONY: peers-check
 peers-check: ## test bench/peers, which needs the modules of other stores
-	@cd bench/peers && $(GO) test .
+	@cd bench/peers && $(GO) test ./...
 
 .PHONY: released
 released: ## record a release, which all later ones are compared with: make released RELEASE=<commit>

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -10,10 +11,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/bench/peers/clouddisk"
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/plot"
@@ -24,6 +27,8 @@ import (
 const (
 	// shopCallers limits the connections of the shop. At a fixed rate it uses only as many as it has requests under way.
 	shopCallers = 128
+	// shopDatabase has the guarded keys of the shop, and cacheDatabase those of the event clear.
+	shopDatabase, cacheDatabase = 2, 15
 	// peakTime is for how long the peak rate of the shop is measured.
 	peakTime = 5 * time.Second
 	// longestEvent limits the time for which the shop runs beside one event. With it, a point of the chart covers a second.
@@ -38,9 +43,12 @@ const (
 
 // dayFlags are the flags that only -day has.
 type dayFlags struct {
-	day       bool
-	events    string
-	peakShare float64
+	day         bool
+	events      string
+	peakShare   float64
+	guardedKeys bool
+	cloudDisk   bool
+	turnover    bool
 }
 
 // day is one cluster that serves a shop at a fixed rate, while one event after the other happens. The shop uses the first two nodes.
@@ -61,9 +69,14 @@ func (c *command) measureDays() error {
 	if err != nil {
 		return err
 	}
-	var columns []dayColumn
-	for program := range strings.SplitSeq(cmp.Or(c.inTurns, os.Getenv("DYNAMO")), ",") {
-		columns = append(columns, dayColumn{program: program})
+	builds, err := os.MkdirTemp("", "peer-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(builds) }()
+	columns, err := c.dayColumns(builds)
+	if err != nil {
+		return err
 	}
 	var latest *day
 	for round := range c.rounds {
@@ -76,12 +89,39 @@ func (c *command) measureDays() error {
 		}
 	}
 	title := fmt.Sprintf("A shop with %d sessions and %.0f requests a second", c.keys, c.besideRate)
+	if c.guardedKeys {
+		title += ", in guarded keys"
+	}
+	if c.cloudDisk {
+		title += ", on modelled disks"
+	}
 	fmt.Printf("\n%s. Measured on %s.\n\n%s", title, machineName(), dayTable(columns))
 	if c.chart == "" {
 		return nil
 	}
 	latest.chart.Title = title
 	return os.WriteFile(c.chart, plot.SVG(latest.chart), 0o644)
+}
+
+// dayColumns returns a column for each program. With -cloud-disk it builds them below a folder.
+func (c *command) dayColumns(builds string) (columns []dayColumn, err error) {
+	programs := cmp.Or(c.inTurns, os.Getenv("DYNAMO"))
+	if c.cloudDisk {
+		programs = cmp.Or(c.inTurns, workingTree)
+	}
+	for program := range strings.SplitSeq(programs, ",") {
+		if c.cloudDisk {
+			dir, err := os.MkdirTemp(builds, "")
+			if err != nil {
+				return nil, err
+			}
+			if program, err = buildWithDiskModel(program, dir); err != nil {
+				return nil, err
+			}
+		}
+		columns = append(columns, dayColumn{program: program})
+	}
+	return columns, nil
 }
 
 // applyDayDefaults sets the flags that are not given to the defaults of -day, and returns the chosen events.
@@ -91,6 +131,12 @@ func (c *command) applyDayDefaults() ([]event, error) {
 	}
 	if !isGiven("keys") {
 		c.keys = 100_000
+	}
+	if c.cloudDisk && !isGiven("keys") {
+		c.keys = 1_000_000
+	}
+	if c.cloudDisk && !isGiven("beside-rate") && !isGiven("peak-share") {
+		c.besideRate = 300
 	}
 	if c.peakShare <= 0 || c.peakShare > 1 || c.besideRate < 0 {
 		return nil, errors.New("-peak-share must be greater than 0 and at most 1, and -beside-rate must not be negative")
@@ -104,6 +150,10 @@ func (c *command) applyDayDefaults() ([]event, error) {
 		return nil, errors.New("-events has leave, which needs join")
 	}
 	events := slices.DeleteFunc(dayEvents(), func(e event) bool { return !slices.Contains(chosen, e.name) })
+	if c.turnover {
+		events = []event{{"turnover", condition, (*day).turnOver}}
+		err = refuseFlags("-turnover", "events")
+	}
 	errFlags := refuseFlags("-day", "jobs", "stores", "size", "callers", "op", "parts", "tls", "many-keys", "out")
 	return events, errors.Join(err, errFlags, (&dynamo{program: c.inTurns}).installed())
 }
@@ -133,14 +183,29 @@ func (c *command) runDay(program string, events []event) (*day, error) {
 	nodes := c.newNodes()
 	nodes.program = program
 	nodes.memory = volumeMemory
+	if c.guardedKeys {
+		nodes.database = shopDatabase
+	}
 	d := &day{moves: &moves{load: c.load, dynamo: nodes}, sessions: sessions}
 	return d, c.withServers(filepath.Base(program), nodes, 0, func() error {
 		if err := d.fillJob(nodes, sessions); err != nil {
 			return err
 		}
-		db := connect(nodes.cluster[:2], shopCallers)
+		if c.cloudDisk {
+			if err := d.moveToCloudDisks(); err != nil {
+				return err
+			}
+		}
+		db := d.connect(nodes.cluster[:2], shopCallers)
 		defer db.Close()
 		shop := bench.NewShop(db, d.complete(sessions.Options(), shopCallers))
+		if c.turnover { // the shop only reads, because its rate limits would count as expired sessions
+			reads, err := bench.ParseJob("get")
+			if err != nil {
+				return err
+			}
+			shop = d.jobLoad(db, reads, shopCallers)
+		}
 		if err := c.chooseShopRate(shop, nodes); err != nil {
 			return err
 		}
@@ -149,11 +214,28 @@ func (c *command) runDay(program string, events []event) (*day, error) {
 }
 
 // connect returns a client that repeats no command, so that each failure counts.
-func connect(nodes procs.Cluster, callers int) *resp.DB {
+func (d *day) connect(nodes procs.Cluster, callers int) *resp.DB {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		if err != nil || d.database == 0 {
+			return conn, err
+		}
+		if err := selectDatabase(conn, d.database); err != nil {
+			return nil, errors.Join(err, conn.Close())
+		}
+		return conn, nil
 	}
 	return resp.New(nodes.Addrs(), callers, dial, credentials.Credentials{})
+}
+
+func selectDatabase(conn net.Conn, database int) error {
+	errDeadline := conn.SetDeadline(time.Now().Add(opTimeout))
+	_, errWrite := fmt.Fprintf(conn, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%d\r\n", len(strconv.Itoa(database)), database)
+	reply, err := bufio.NewReader(conn).ReadString('\n')
+	if err == nil && reply != "+OK\r\n" {
+		err = fmt.Errorf("SELECT answers %q", reply)
+	}
+	return errors.Join(errDeadline, errWrite, err, conn.SetDeadline(time.Time{}))
 }
 
 // chooseShopRate measures the peak rate in the first day. All later ones get the same share of it.
@@ -190,10 +272,15 @@ func (d *day) run(shop *bench.Load, rate float64, events []event) error {
 func (d *day) runBeside(shop *bench.Load, rate float64, e event) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
+	longest := longestEvent
+	if e.name == "turnover" {
+		longest += d.turnoverTime()
+	}
+	before, errBefore := d.diskCounts()
 	var result *bench.Result
 	var errShop error
 	var running sync.WaitGroup
-	running.Go(func() { result, errShop = shop.Run(ctx, bench.Plan{Duration: longestEvent, Rate: rate}) })
+	running.Go(func() { result, errShop = shop.Run(ctx, bench.Plan{Duration: longest, Rate: rate}) })
 
 	began := time.Now()
 	err := e.happen(d)
@@ -205,21 +292,23 @@ func (d *day) runBeside(shop *bench.Load, rate float64, e event) error {
 	time.Sleep(max(aftermath, d.phase-took)) // real time: the length of the measurement
 	stop()
 	running.Wait()
-	if err := errors.Join(err, errShop); err != nil {
+	disk, errAfter := d.diskCounts()
+	disk.Add(before, -1)
+	if err := errors.Join(err, errShop, errBefore, errAfter); err != nil {
 		return err
 	}
 	if e.kind == condition {
 		took = 0
 	}
-	d.record(e.name, result, took/time.Duration(times))
+	d.record(e.name, result, took/time.Duration(times), disk)
 	return nil
 }
 
 // record adds an event to the outcomes and to the chart. It prints the outcome at once, because a day takes long.
-func (d *day) record(name string, r *bench.Result, task time.Duration) {
+func (d *day) record(name string, r *bench.Result, task time.Duration, disk clouddisk.Counts) {
 	o := outcome{
 		event: name, reads: r.ByOp[bench.OpGet.String()].Latency, writes: r.ByOp[bench.OpPut.String()].Latency,
-		failed: r.Errors, task: task,
+		failed: r.Errors, task: task, requests: r.Rate * r.Seconds, disk: disk,
 	}
 	d.outcomes = append(d.outcomes, o)
 	fmt.Fprintf(os.Stderr, "%s: %s\n", name, strings.Join(dayCells([]outcome{o}), " | "))

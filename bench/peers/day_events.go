@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"syscall"
@@ -34,6 +35,8 @@ func dayEvents() []event {
 		{"quiet", condition, (*day).waitTwoPhases},
 		{"backup", repeatedTask, (*day).backUpAll},
 		{"scan", repeatedTask, (*day).scanAll},
+		{"clear", singleTask, (*day).clearCache},
+		{"import", singleTask, (*day).importSessions},
 		{"large", condition, (*day).writeLargeValues},
 		{"pipeline", repeatedTask, (*day).sendPipeline},
 		{"stutter", condition, (*day).stutter},
@@ -66,7 +69,7 @@ func (d *day) backUpAll() error {
 func (d *day) scanAll() error {
 	ctx, cancel := d.stepContext()
 	defer cancel()
-	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), 0, 1)}
+	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), d.database, 1)}
 	defer db.close()
 	keys := db.client.Scan(ctx, 0, "none:*", 1000).Iterator()
 	if keys.Next(ctx) {
@@ -75,9 +78,57 @@ func (d *day) scanAll() error {
 	return keys.Err()
 }
 
+// clearCache writes a cache of 100 keys and clears it: by their prefix, or as a database of guarded keys.
+func (d *day) clearCache() error {
+	const entries = 100
+	ctx, cancel := d.stepContext()
+	defer cancel()
+	database := 0
+	if d.database != 0 {
+		database = cacheDatabase
+	}
+	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), database, 1)}
+	defer db.close()
+	cache := db.client.WithTimeout(longestEvent)
+	for i := range entries {
+		if err := cache.Set(ctx, fmt.Sprint("menu::", i), "dish", 0).Err(); err != nil {
+			return err
+		}
+	}
+	if database != 0 {
+		return cache.FlushDB(ctx).Err()
+	}
+	keys, err := cache.Keys(ctx, "menu::*").Result()
+	if err != nil {
+		return err
+	}
+	if len(keys) != entries {
+		return fmt.Errorf("KEYS has found %d keys of %d", len(keys), entries)
+	}
+	return cache.Del(ctx, keys...).Err()
+}
+
+// importSessions imports a new session for every 20 that exist. The command has a low priority, as in backUpAll.
+func (d *day) importSessions() error {
+	database := "null"
+	if d.database != 0 {
+		database = fmt.Sprint(d.database)
+	}
+	var lines []byte
+	random := rand.New(rand.NewPCG(1, 1))
+	for i := range max(1, d.keys/20) {
+		lines = fmt.Appendf(lines, `{"key":"bench:imported:%d","db":%s,"value":%q}`+"\n", i, database, bench.AppendSession(nil, d.sessions.ValueBytes, random))
+	}
+	n, file := d.cluster[0], d.dataOf("import.jsonl")
+	if err := os.WriteFile(file, lines, 0o600); err != nil {
+		return err
+	}
+	return d.runProgram("nice", "-n", "19", n.Program, "import", file, "--addr", n.Addr, "--profile", "off")
+}
+
 func (d *day) writeLargeValues() error {
 	const valueBytes, rate = 100_000, 20
-	db := connect(d.cluster[:1], 1)
+	db := d.connect(d.cluster[:1], 1)
 	defer db.Close()
 	o := d.complete(d.sessions.Options(), 1)
 	o.Prefix = "bench:page:"
@@ -93,7 +144,7 @@ func (d *day) writeLargeValues() error {
 func (d *day) sendPipeline() error {
 	ctx, cancel := d.stepContext()
 	defer cancel()
-	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), 0, 1)}
+	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), d.database, 1)}
 	defer db.close()
 	pipeline := db.client.WithTimeout(longestEvent).Pipeline()
 	for i := range d.keys / 5 {
@@ -135,7 +186,7 @@ func (d *day) bulkTTL() time.Duration { return d.phase * 3 / 2 }
 
 // writeBulk writes two keys for every five sessions, as fast as many connections can.
 func (d *day) writeBulk() error {
-	db := connect(d.cluster[:1], shopCallers)
+	db := d.connect(d.cluster[:1], shopCallers)
 	defer db.Close()
 	o := d.complete(d.sessions.Options(), shopCallers)
 	o.Prefix = "bench:bulk:"

@@ -26,6 +26,8 @@ type dynamo struct {
 	flags       []string // further ones of serve; {n} stands for the number of the node
 	datacentres []string // of each node; nil: all have the default
 	memory      string   // GOMEMLIMIT of the nodes; empty: that of this process
+	env         []string // further environment variables of the nodes
+	database    int      // of commands; not 0: guarded keys
 	dir         string   // parent of their data directories
 	cluster     procs.Cluster
 	client      *client.Client
@@ -76,11 +78,12 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 	})
 }
 
-// limitMemory starts the process of a node with the limit for its memory.
+// limitMemory starts the process of a node with the limit for its memory, and with env.
 func (d *dynamo) limitMemory(cmd *exec.Cmd) error {
 	if d.memory != "" {
 		cmd.Env = append(cmd.Environ(), "GOMEMLIMIT="+d.memory)
 	}
+	cmd.Env = append(cmd.Environ(), d.env...)
 	return cmd.Start()
 }
 
@@ -113,7 +116,7 @@ func (d *dynamo) startWithRelays(config *client.Config) error {
 }
 
 func (d *dynamo) commands(connections int) redisCommands {
-	return redisCommands{client: d.newRedisClient(d.cluster.Addrs(), 0, connections)}
+	return redisCommands{client: d.newRedisClient(d.cluster.Addrs(), d.database, connections)}
 }
 
 func (d *dynamo) caller(int) caller { return d }

@@ -89,6 +89,9 @@ func main() {
 	flag.StringVar(&c.chart, "chart", "", "with -jobs: draw the rates of 64 callers beside those of Redis into this SVG file; with -day: the latest day")
 	flag.BoolVar(&c.day, "day", false, "measure the latencies of a shop beside backups, pipelines, failures and other events")
 	flag.StringVar(&c.events, "events", "", "with -day: some of its events, separated by commas (default: all)")
+	flag.BoolVar(&c.guardedKeys, "guarded", false, "with -day: use guarded keys")
+	flag.BoolVar(&c.cloudDisk, "cloud-disk", false, "with -day: model a cloud volume and little memory; -in-turns then names git revisions, and . is the working tree")
+	flag.BoolVar(&c.turnover, "turnover", false, "with -day: in place of the events, write 500 new sessions a second for 20 minutes, and report their removal")
 	flag.Float64Var(&c.peakShare, "peak-share", besideShare, "with -day: the rate of the shop, as a share of its peak rate")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
 	flag.IntVar(&c.rows, "rows", 0, "measure ranges and writes with so many rows of 200 bytes, beside ordinary keys")
@@ -139,7 +142,7 @@ func (c *command) run() error {
 	if c.day {
 		return c.measureDays()
 	}
-	if err := refuseFlags("a run without -day", "events", "peak-share"); err != nil {
+	if err := refuseFlags("a run without -day", "events", "peak-share", "guarded", "cloud-disk", "turnover"); err != nil {
 		return err
 	}
 	if c.jobs {
