@@ -128,8 +128,12 @@ func (l *loop) prefetchForPeer(in input) bool {
 
 // beginPrefetch begins a prefetch that the shard has returned as an effect.
 func (l *loop) beginPrefetch(j core.PrefetchJob) {
-	l.store.workersFor(j.ForClient).add(neverRefused, func(bool) {
+	done := func(now core.Now, out *core.Out) { l.shard.Prefetched(now, j, out) }
+	added := l.store.workersFor(j.ForClient).add(maxWaitingPrefetches, func(bool) {
 		l.store.fetch(j.Read, j.ForClient)
-		l.do(func(now core.Now, out *core.Out) { l.shard.Prefetched(now, j, out) })
+		l.do(done)
 	})
+	if !added {
+		l.do(done) // a job cannot be refused, so the loop reads by itself, which slows its clients down
+	}
 }

@@ -60,6 +60,9 @@ type Local interface {
 	Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
 	// BuildTrees does the next step of building trees. It returns how many trees are not ready.
 	BuildTrees(limit core.Limit, out *core.Out) (left int)
+	// PrefetchBuckets and PrefetchTrees return what Bucket and BuildTrees would read.
+	PrefetchBuckets(p ring.Partition, spans []merkle.Span, after core.Key, limit core.Limit) core.Prefetch
+	PrefetchTrees(limit core.Limit) core.Prefetch
 	// Scrub lets BuildTrees compare the tree of a partition with its records.
 	Scrub(p ring.Partition)
 	Trees() core.TreeReport
@@ -100,6 +103,7 @@ type AntiEntropy struct {
 	slot      admission.Slot           // of the exchange
 	paused    bool                     // the exchange waits only for its slot
 	buildSlot admission.Slot           // of building trees
+	buildGate core.PrefetchGate
 	scrub     scrubPlan
 	disks     uint64 // the View.Disks for which the partitions are being compared, or were
 
@@ -227,10 +231,12 @@ func (a *AntiEntropy) build(now core.Now, out *core.Out) {
 		a.pool.Release(now.Mono, &a.buildSlot)
 		return
 	}
-	if !a.pool.MayStep(now.Mono, &a.buildSlot) {
+	limit := core.Limit{Keys: buildKeys, Bytes: buildBytes}
+	if !a.buildGate.Ready(out, func() core.Prefetch { return a.local.PrefetchTrees(limit) }) || !a.pool.MayStep(now.Mono, &a.buildSlot) {
 		return
 	}
-	left := a.local.BuildTrees(core.Limit{Keys: buildKeys, Bytes: buildBytes}, out)
+	a.buildGate.Reset()
+	left := a.local.BuildTrees(limit, out)
 	a.pool.Charge(now.Mono, &a.buildSlot, buildBytes)
 	if left == 0 {
 		a.pool.Release(now.Mono, &a.buildSlot)
@@ -242,7 +248,7 @@ func (a *AntiEntropy) build(now core.Now, out *core.Out) {
 func (a *AntiEntropy) Next() (time.Duration, bool) {
 	at := a.scrub.due
 	if a.local.Trees().Building > 0 {
-		at = a.pool.RetryAt(&a.buildSlot)
+		at = max(a.pool.RetryAt(&a.buildSlot), a.buildGate.RetryAt())
 	}
 	at = min(at, a.requests.NextDue())
 	if a.exchange == nil {
@@ -260,6 +266,13 @@ func (a *AntiEntropy) Next() (time.Duration, bool) {
 func (a *AntiEntropy) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if r, t := a.requests.Awaited(e.Req, e.From); t != nil {
 		a.answered(now, r, t, e, out)
+		a.advance(now, out)
+	}
+}
+
+// Prefetched must be called when a prefetch has ended, because the exchange may have waited for it.
+func (a *AntiEntropy) Prefetched(now core.Now, out *core.Out) {
+	if x := a.exchange; x != nil && x.walk != nil {
 		a.advance(now, out)
 	}
 }

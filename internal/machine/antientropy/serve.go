@@ -34,6 +34,11 @@ func (a *AntiEntropy) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	out.Sends = append(out.Sends, reply)
 }
 
+// PrefetchFor returns what Serve would read for a BucketAsk.
+func (a *AntiEntropy) PrefetchFor(p ring.Partition, m *core.BucketAsk) core.Prefetch {
+	return a.prefetchSpans(p, askedSpans(m), m.After)
+}
+
 // mayRemove reports whether the sender of a request may have lost the partition, as the newest layout says or one that
 // this node does not have yet. It then removes the keys that this node has, so these must be durable.
 func (a *AntiEntropy) mayRemove(e *core.Envelope) bool {

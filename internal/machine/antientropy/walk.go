@@ -21,8 +21,9 @@ type walk struct {
 	depth   uint8         // of the cells that were compared; 0: the spans are whole leaves
 	located []uint32      // offsets at which the cells show a difference, and no list has shown one yet
 
-	listed        []merkle.Span // whose keys are being listed
-	local, remote listing       // their keys at this node and at the peer
+	listed        []merkle.Span     // whose keys are being listed
+	local, remote listing           // their keys at this node and at the peer
+	gate          core.PrefetchGate // for the next part of local
 }
 
 // listing is one node's list of the keys in some spans, in the order of the store. It is read in
@@ -89,10 +90,14 @@ func (a *AntiEntropy) compareNodes(now core.Now, out *core.Out) {
 }
 
 // listKeys reads the next keys of both nodes and compares them. It returns false if it must wait
-// for the peer.
+// for the disk or the peer.
 func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	w := a.exchange.walk
 	if w.local.needsMore() {
+		if !w.gate.Ready(out, func() core.Prefetch { return a.prefetchSpans(w.partition, w.listed, w.local.after) }) {
+			return false
+		}
+		w.gate.Reset()
 		keys, more, _ := listSpans(a.local, w.partition, w.listed, w.local.after, out)
 		w.local.add(keys, more)
 		a.pool.Charge(now.Mono, &a.slot, admission.ItemCost*len(w.local.keys))
@@ -198,6 +203,11 @@ func (a *AntiEntropy) receiveKeys(asked *core.BucketAsk, m *core.BucketReply) bo
 
 // scanBytes limits the bytes that are read for one list of keys. Values are read with their keys.
 const scanBytes = 1 << 20
+
+// prefetchSpans returns what listSpans would read.
+func (a *AntiEntropy) prefetchSpans(p ring.Partition, spans []merkle.Span, after core.Key) core.Prefetch {
+	return a.local.PrefetchBuckets(p, spans, after, core.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes})
+}
 
 // listSpans lists the keys of some spans that follow after, up to the limits of one message. It also returns the bytes that
 // it has read.

@@ -25,6 +25,8 @@ type bulk struct {
 	slots [maxBulk]bulkSlot
 	// waiting has the requests without a slot, in the order of their arrival.
 	waiting []*core.Request
+	// gate is for the first waiting request.
+	gate core.PrefetchGate
 }
 
 // bulkSlot is a background slot for one request after the other.
@@ -45,7 +47,7 @@ func (b *bulk) due() time.Duration {
 	}
 	for i := range b.slots {
 		if s := &b.slots[i]; !s.used {
-			at = min(at, b.pool.RetryAt(&s.Slot))
+			at = min(at, max(b.pool.RetryAt(&s.Slot), b.gate.RetryAt()))
 		}
 	}
 	return at
@@ -89,7 +91,8 @@ func (c *Coordinator) beginBulk(now core.Now, out *core.Out) {
 	})
 	for i := range b.slots {
 		s := &b.slots[i]
-		if len(b.waiting) > 0 && !s.used && b.pool.MayStep(now.Mono, &s.Slot) {
+		if len(b.waiting) > 0 && !s.used && b.gate.Ready(out, c.prefetchBulk) && b.pool.MayStep(now.Mono, &s.Slot) {
+			b.gate.Reset()
 			q := b.waiting[0]
 			b.waiting = slices.Delete(b.waiting, 0, 1)
 			c.startBulk(now, q, s, out)

@@ -30,15 +30,12 @@ type findings struct {
 	partial  partial
 }
 
-// listOwners makes the owners the peers of the request, and reads this node's own replica if it is one.
-func (r *request) listOwners(now core.Now, out *core.Out) {
+// listOwners makes the owners the peers of the request.
+func (r *request) listOwners(out *core.Out) {
 	r.own.State = quorum.Idle
 	r.calls.release(out)
 	r.calls.addOwners(r.partition, r.layouts()...)
 	r.c.rank(r.calls.peers)
-	if r.ownsRead() {
-		r.readOwn(now, false, out)
-	}
 }
 
 // readOwn gets the answer of this node: its replica, or its hint.

@@ -33,6 +33,8 @@ type reading struct {
 	giveUpAt        time.Duration
 	unfinished      unfinished
 	otherDatacentre otherDatacentre
+	// prefetching is set while this node's replica is read from the disk.
+	prefetching bool
 }
 
 func newReading(r *request, giveUpAt time.Duration) *reading {
@@ -55,7 +57,10 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	r.countVotesAs(quorum.Read)
 	r.found.layouts = r.layouts()
 	r.found.partial.indexed, r.found.partial.stored = false, version.Clock{}
-	r.listOwners(now, out)
+	r.listOwners(out)
+	if r.ownsRead() && !t.prefetchOwn(out) {
+		r.readOwn(now, false, out)
+	}
 	if r.c.config.ReadAll || r.each || t.giveUpAt != core.Never {
 		t.askAll(now, out)
 	}
@@ -91,6 +96,9 @@ func (t *reading) readOwnHints(now core.Now, out *core.Out) { t.r.readOwn(now, t
 
 // settle ends the read once R owners have answered, or cannot any more.
 func (t *reading) settle(now core.Now, out *core.Out) outcome {
+	if t.prefetching {
+		return then(wait) // searches and repairs rely on this node's answer
+	}
 	r := t.r
 	verdict, votes := r.quorum().Decide(r.layouts())
 	if t.otherDatacentre.asked != "" {

@@ -166,7 +166,10 @@ func lastQuestion() int {
 func (s *searching) end(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	s.r.renew()
-	s.r.listOwners(now, out)
+	s.r.listOwners(out)
+	if s.r.ownsRead() {
+		s.r.readOwn(now, false, out)
+	}
 	s.ended = true
 	return then(settle)
 }

@@ -60,6 +60,8 @@ type rounds struct {
 	tries   int // that have failed in a row
 	// needsFullDisk says that one of these tries has failed because a full disk had refused it.
 	needsFullDisk bool
+	// prefetched says that a round has waited for this node's record already.
+	prefetched bool
 
 	highest     core.Ballot    // the highest promise that this node knows
 	first, last core.Ballot    // of the present round, which proposes with the last one
@@ -191,8 +193,12 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		return
 	}
 	question := &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
-	own, _ := m.load(r.key, out)
-	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() }) {
+	onlyReads := mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() })
+	own, ready := r.loadOwn(onlyReads, out)
+	if !ready {
+		return
+	}
+	if onlyReads {
 		r.step, r.running, r.waiting = reading, r.waiting, nil
 	} else {
 		lowest := m.firstBallot()

@@ -81,6 +81,7 @@ type Local interface {
 	PullRecord(p ring.Partition, out *core.Out) []byte
 	Alarms() core.Alarms
 	Hints
+	Prefetches
 }
 
 // Config of a Handoff. SliceBytes and ChunkKeys are optional.

@@ -14,6 +14,8 @@ const minIngestBytes, ingestShare = 128 << 10, 32
 type sliceHolder interface {
 	// storeNext stores the first copies, or gives the slice up. It may set out.Ingest.
 	storeNext(now core.Now, out *core.Out)
+	// prefetch returns what storeNext would read.
+	prefetch() core.Prefetch
 	// hasMore reports whether storeNext must be called again.
 	hasMore() bool
 	// endTurn is called last, when all ingests of the slice are durable.
@@ -32,6 +34,7 @@ func (c *Config) ingestBytes() int {
 type sliceQueue struct {
 	waiting   []sliceHolder // the first one has its turn
 	ingesting bool          // a part of its slice is being ingested
+	gate      core.PrefetchGate
 }
 
 func (q *sliceQueue) add(s sliceHolder) { q.waiting = append(q.waiting, s) }
@@ -39,13 +42,16 @@ func (q *sliceQueue) add(s sliceHolder) { q.waiting = append(q.waiting, s) }
 func (q *sliceQueue) isIngesting(s sliceHolder) bool { return q.ingesting && q.waiting[0] == s }
 
 // isReady reports whether storeNext has something to do.
-func (q *sliceQueue) isReady() bool { return len(q.waiting) > 0 && !q.ingesting }
+func (q *sliceQueue) isReady() bool {
+	return len(q.waiting) > 0 && !q.ingesting && q.gate.RetryAt() == 0
+}
 
 // storeNext stores a part of the first slice.
 func (q *sliceQueue) storeNext(now core.Now, out *core.Out) {
-	if !q.isReady() {
+	if !q.isReady() || !q.gate.Ready(out, q.waiting[0].prefetch) {
 		return
 	}
+	q.gate.Reset()
 	q.waiting[0].storeNext(now, out)
 	q.ingesting = len(out.Ingest) > 0
 	if !q.ingesting {

@@ -45,13 +45,14 @@ type pull struct {
 	sources   []source // of the stage; the first one is asked
 	share     float64  // of the partition that was copied at least once, from 0 to 1
 	state     pullState
-	slice     *slice          // the chunks that are not stored yet; nil: there are none
-	call      peercall.Call   // for the requested chunk
-	timeouts  int             // chunks without an answer in time, minus later answers
-	batch     uint64          // after which the latest slice is durable
-	askedAt   time.Duration   // when the latest chunk was requested
-	due       time.Duration   // when to request the next chunk, or to give up the requested one
-	slot      *admission.Slot // background slot; nil: none is held or requested
+	slice     *slice            // the chunks that are not stored yet; nil: there are none
+	call      peercall.Call     // for the requested chunk
+	timeouts  int               // chunks without an answer in time, minus later answers
+	batch     uint64            // after which the latest slice is durable
+	askedAt   time.Duration     // when the latest chunk was requested
+	due       time.Duration     // when to request the next chunk, or to give up the requested one
+	slot      *admission.Slot   // background slot; nil: none is held or requested
+	gate      core.PrefetchGate // for the keys that the next request names
 }
 
 type pullState uint8
@@ -80,6 +81,7 @@ func (q *puller) next() time.Duration {
 	}
 	for i, p := range q.started() {
 		switch allowed := p.state == waiting && i < q.limit; {
+		case allowed && p.gate.RetryAt() == core.Never:
 		case allowed && p.slot != nil:
 			at = min(at, max(p.due, q.pool.RetryAt(p.slot)))
 		case allowed || p.state == requested:
@@ -166,12 +168,16 @@ func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 		return
 	}
 	p.sources[0], p.sources[i] = p.sources[i], p.sources[0]
+	if !p.gate.Ready(out, p.prefetchKnown) {
+		return
+	}
 	if p.slot == nil {
 		p.slot = q.freeSlot()
 	}
 	if !q.pool.MayStep(now.Mono, p.slot) {
 		return
 	}
+	p.gate.Reset()
 	q.askFirstSource(now, p, out)
 }
 

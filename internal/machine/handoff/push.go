@@ -23,6 +23,7 @@ type pusher struct {
 	sender
 	large      *largeQueue
 	slot       admission.Slot
+	gate       core.PrefetchGate
 	partitions []ring.Partition // with unowned keys; the first one is the current one
 	scan       scan             // of the current partition
 	keys       inflight[*push]
@@ -76,7 +77,7 @@ func (q *pusher) next() time.Duration {
 	case len(q.partitions) == 0:
 		return core.Never
 	case len(q.keys.open) == 0:
-		return max(q.due, q.pool.RetryAt(&q.slot))
+		return max(q.due, q.pool.RetryAt(&q.slot), q.gate.RetryAt())
 	}
 	return max(min(q.lists.open.NextDue(), q.keys.open.NextDue()), q.pool.RetryAt(&q.slot))
 }
@@ -110,9 +111,10 @@ func (q *pusher) fillWindow(now core.Now, out *core.Out) {
 	case !q.large.hasRoom(largePushes{q}):
 		q.waitUntil(now, now.Mono+retryPause)
 		return
-	case !q.pool.MayStep(now.Mono, &q.slot):
+	case !q.gate.Ready(out, q.prefetch), !q.pool.MayStep(now.Mono, &q.slot):
 		return
 	}
+	q.gate.Reset()
 	q.pool.NoteStep(admission.Patient) // the owners usually have these keys
 	first, last := q.view.ReadLayout().Range(partition)
 	items, done, batch := q.local.CachedChunk(first, last, q.scan.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)

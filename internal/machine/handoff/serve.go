@@ -52,9 +52,19 @@ func (s server) hasAdopted(n id.Node, layout ring.Name) bool {
 // hintsFor returns the next hints of a partition, whoever they are for. The batch makes them durable.
 func (s server) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
 	first, last := s.view.ReadLayout().Range(p)
-	options := core.ListOptions{Data: true, Limit: core.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
-	page, batch := s.local.List(first, last, &core.List{After: m.After, Hints: true, ListOptions: options}, out)
+	page, batch := s.local.List(first, last, hintList(m), out)
 	return &core.PullReply{Items: page.Items, Done: page.Done, Through: page.Through}, batch
+}
+
+// hintList returns the list that answers a pull of hints.
+func hintList(m *core.Pull) *core.List {
+	options := core.ListOptions{Data: true, Limit: core.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
+	return &core.List{After: m.After, Hints: true, ListOptions: options}
+}
+
+// chunkLimit returns the size of the next chunk of replicas.
+func (s server) chunkLimit() core.Limit {
+	return core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, s.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
 }
 
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The
@@ -67,7 +77,7 @@ func (s server) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *
 		chunk.Done = true
 		return chunk, 0
 	}
-	left := core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, s.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
+	left := s.chunkLimit()
 	for range 1 << maxEqual {
 		limit := left
 		if !m.Until.IsZero() { // most of a larger read may be behind it

@@ -40,6 +40,7 @@ type sweeper struct {
 	large  *largeQueue
 	pusher *pusher
 	slot   admission.Slot
+	gate   core.PrefetchGate
 	hints  inflight[*delivery] // the current window
 	late   inflight[*delivery] // hints that have timed out, all of one window; their acknowledgements still count
 
@@ -84,7 +85,7 @@ func (s *sweeper) next() time.Duration {
 	case len(s.hints.open) > 0:
 		return s.hints.open.NextDue()
 	case s.sweeping:
-		return max(s.due, s.pool.RetryAt(&s.slot))
+		return max(s.due, s.pool.RetryAt(&s.slot), s.gate.RetryAt())
 	}
 	if _, _, ok := s.local.NextHinted(0); !ok {
 		return core.Never
@@ -106,7 +107,10 @@ func (s *sweeper) tick(now core.Now, out *core.Out) {
 		if !s.sweeping {
 			s.beginSweep(now)
 		}
-		s.fillWindow(now, out)
+		if s.gate.Ready(out, func() core.Prefetch { return s.prefetch(now) }) {
+			s.gate.Reset()
+			s.fillWindow(now, out)
+		}
 	}
 }
 
@@ -157,7 +161,7 @@ func (s *sweeper) fillWindow(now core.Now, out *core.Out) {
 	s.due = now.Mono
 	left := core.Limit{Keys: hintWindow, Bytes: chunkBytes}
 	for range windowPartitions {
-		partition, ok := s.nextPartition(now)
+		partition, ok := s.nextPartition(now, s.partition)
 		if !ok {
 			if len(s.hints.open) == 0 {
 				s.endSweep(now)
@@ -189,9 +193,9 @@ func (s *sweeper) fillWindow(now core.Now, out *core.Out) {
 	}
 }
 
-// nextPartition returns the next partition of the sweep with hints that a node can take now.
-func (s *sweeper) nextPartition(now core.Now) (ring.Partition, bool) {
-	for p := s.partition; ; {
+// nextPartition returns the first partition from p on with hints that a node can take now.
+func (s *sweeper) nextPartition(now core.Now, p ring.Partition) (ring.Partition, bool) {
+	for {
 		hinted, pending, ok := s.local.NextHinted(p)
 		if !ok || int(hinted) >= s.view.ReadLayout().Partitions() {
 			return 0, false

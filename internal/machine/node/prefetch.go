@@ -1,15 +1,20 @@
 package node
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // PrefetchForClient returns what Submit would probably read from the engine, or nil. It changes nothing.
 func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
 	l := s.view.ReadLayout()
 	switch {
-	case l == nil:
+	case l == nil, q.Guarded != nil, q.Op == core.OpLease, coordinator.PrefetchesItself(q):
 		return nil
+	case q.Op.IsWrite():
+		return s.prefetchWrite(q.Key)
 	case q.Op != core.OpRange && q.Op != core.OpWatch:
-		return s.prefetchKey(q.Key, q.Op != core.OpGet)
+		return s.prefetchKey(q.Key, false)
 	case q.Collection().Partitions() != l.Partitions():
 		return nil
 	case q.Op == core.OpRange:
@@ -28,22 +33,43 @@ func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
 		return nil
 	case e.Req.Machine() == core.MachineGuarded:
 		return s.guarded.PrefetchFor(e)
-	case e.Reply:
+	case e.Reply, int(e.Partition) >= s.view.ReadLayout().Partitions():
 		return nil
 	}
 	switch m := e.Msg.(type) {
 	case *core.List:
-		if m.Rows != nil && !m.Hints && s.hasCollection(e.Partition, m.Rows.Collection) && !s.hasSame(e.Partition, m) {
-			return s.replica.PrefetchRange(*m.Rows, m.Bounded().Limit.Keys)
+		if (m.Rows == nil || s.hasCollection(e.Partition, m.Rows.Collection)) && !s.hasSame(e.Partition, m) {
+			return s.replica.PrefetchList(e.Partition, m)
 		}
 	case *core.Follow:
 		if s.hasCollection(e.Partition, m.Collection) {
 			return s.replica.PrefetchFollow(m)
 		}
 	case *core.Read:
+		if m.Hints && !m.Key.IsZero() {
+			return s.replica.PrefetchHint(m.Key)
+		}
 		return s.prefetchKey(m.Key, false)
+	case *core.Apply:
+		return s.prefetchKey(m.Key, true)
+	case *core.Forward, *core.Hint, *core.Relay:
+		return s.prefetchWrite(core.KeyOf(m))
+	case *core.Pull:
+		return s.handoff.PrefetchFor(e.Partition, m)
+	case *core.BucketAsk:
+		return s.antientropy.PrefetchFor(e.Partition, m)
+	case *core.Confirm, *core.Forget:
+		return s.removal.PrefetchFor(m)
 	}
-	return s.prefetchKey(core.KeyOf(e.Msg), true)
+	return nil
+}
+
+// prefetchWrite is prefetchKey for a write that may also store a hint or a marker.
+func (s *Shard) prefetchWrite(key core.Key) core.Prefetch {
+	if key.IsZero() {
+		return nil
+	}
+	return s.prefetchKey(key, true).Then(s.replica.PrefetchHint(key))
 }
 
 // prefetchKey returns what a request needs for its key, which may be zero.
@@ -57,6 +83,10 @@ func (s *Shard) prefetchKey(key core.Key, writes bool) core.Prefetch {
 // Prefetched continues the work that has waited for a job of core.Out.Prefetches.
 func (s *Shard) Prefetched(now core.Now, job core.PrefetchJob, out *core.Out) {
 	job.Done(now, out)
+	if !job.ForClient {
+		s.antientropy.Prefetched(now, out)
+		s.removal.Prefetched(now)
+	}
 	s.report(now, out)
 }
 

@@ -70,12 +70,15 @@ func (rm *Remover) noteRestarts(now core.Now, before map[id.Node]uint64) {
 	}
 }
 
+// usualDelay returns the time in which a healthy cluster removes an expired key.
+func (rm *Remover) usualDelay() time.Duration { return rm.config.Interval + 2*rm.gap() + overdueMargin }
+
 // checkOverdue looks for the oldest key of a partition that a healthy cluster would have removed.
 func (rm *Remover) checkOverdue(now core.Now, p *partition, out *core.Out) {
 	if rm.view.Clock.At(now) != core.ClockRight {
 		return
 	}
-	usual := rm.config.Interval + 2*rm.gap() + overdueMargin
+	usual := rm.usualDelay()
 	since := min(
 		rm.overdueSince(now, p.number, core.DueExpired, usual, out),
 		rm.overdueSince(now, p.number, core.DueDeleted, usual+rm.config.TTL-rm.gap(), out),

@@ -127,7 +127,7 @@ func (r *round) acceptTrack(from id.Node, m *core.Tracked) bool {
 // dueOf returns when the next step of an active round is due.
 func (rm *Remover) dueOf(r *round) time.Duration {
 	if !r.Pending() && r.batch <= rm.durable {
-		return 0
+		return r.gate.RetryAt()
 	}
 	return r.NextDue()
 }

@@ -28,6 +28,13 @@ type Records interface {
 	// BuildsRows and BuildRows are the same for the index of rows, after the disk has lost a part of it.
 	BuildsRows() bool
 	BuildRows(limit core.Limit, out *core.Out) (bytes int)
+
+	// These return what the steps above would read.
+	PrefetchExpired(until int64, limit core.Limit) core.Prefetch
+	PrefetchExpiredRows(until int64, limit core.Limit) core.Prefetch
+	PrefetchHidden(until int64, limit core.Limit) core.Prefetch
+	PrefetchBuildDue(limit core.Limit) core.Prefetch
+	PrefetchBuildRows(limit core.Limit) core.Prefetch
 }
 
 const (
@@ -72,6 +79,17 @@ type Expiry struct {
 	rowsAt  time.Duration // Mono, when rows go first again
 	evictAt time.Duration // Mono, when a nearly full node goes on dropping hidden data
 	latest  time.Duration // Mono, of the latest step
+
+	gate       core.PrefetchGate
+	prefetched *dropPlan // the drop for which the gate has read; nil: none
+}
+
+// dropPlan says which values a step drops.
+type dropPlan struct {
+	until     int64 // Unix nanoseconds
+	limit     core.Limit
+	late      time.Duration // of the oldest value, up to dropOverdue
+	rowsFirst bool
 }
 
 // NewExpiry returns an Expiry without a view, which does nothing.
@@ -88,12 +106,13 @@ func (x *Expiry) SetView(now core.Now, v *core.View) {
 // Tick does the next step, if one is due.
 func (x *Expiry) Tick(now core.Now, out *core.Out) {
 	x.releaseIfIdle(now)
-	if now.Mono < x.due() || !x.budget.mayStep(now.Mono) {
+	if now.Mono < x.due() || !x.gate.Ready(out, func() core.Prefetch { return x.prefetch(now) }) || !x.budget.mayStep(now.Mono) {
 		return
 	}
+	x.gate.Reset()
 	x.origin, x.latest = now.Wall-now.Mono, now.Mono
 	limit := core.Limit{Keys: dropKeys, Bytes: dropBytes}
-	until := int64((now.Wall - keptFor()).Truncate(dropSpan))
+	until := droppableUntil(now)
 	switch {
 	case x.records.BuildsRows():
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
@@ -102,7 +121,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 	case x.clock.At(now) != core.ClockRight:
 		x.pause = now.Mono + clockPause
 	case x.records.NextExpiry() <= until:
-		x.drop(now, until, limit, out)
+		x.drop(now, x.planDrop(until, now), out)
 	case x.records.IsNearlyFull() && now.Mono >= x.evictAt:
 		cost, done := x.records.EvictHidden(until, limit, out)
 		x.budget.charge(now.Mono, admission.MessageCost+cost)
@@ -110,6 +129,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 			x.evictAt = now.Mono + evictionPause
 		}
 	}
+	x.prefetched = nil
 	x.releaseIfIdle(now)
 }
 
@@ -120,25 +140,37 @@ func (x *Expiry) releaseIfIdle(now core.Now) {
 	}
 }
 
-// drop drops the next values that have expired until a time.
-func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
-	late := min(time.Duration(until-x.records.NextExpiry()), dropOverdue)
-	if x.budget.onCredit && (late >= behindAfter || x.records.IsNearlyFull()) {
-		// Requests notice so large a step, but the disk space is more important.
-		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
+// planDrop plans the next drop of values that have expired until a time.
+func (x *Expiry) planDrop(until int64, now core.Now) dropPlan {
+	if x.prefetched != nil && x.prefetched.until <= until { // otherwise the clock was set back
+		return *x.prefetched // with a later time or new credit, the step would read other records
 	}
+	d := dropPlan{until: until, limit: core.Limit{Keys: dropKeys, Bytes: dropBytes}, late: min(time.Duration(until-x.records.NextExpiry()), dropOverdue)}
+	if x.budget.hasCredit() && (d.late >= behindAfter || x.records.IsNearlyFull()) {
+		// Requests notice so large a step, but the disk space is more important.
+		d.limit = core.Limit{Keys: catchUpFactor * dropKeys, Bytes: catchUpFactor * dropBytes}
+	}
+	d.rowsFirst = d.late > dropSpan && now.Mono >= x.rowsAt
+	return d
+}
+
+// drop drops the next expired values.
+func (x *Expiry) drop(now core.Now, d dropPlan, out *core.Out) {
 	cost, rowsDone := 0, true
-	if late > dropSpan && now.Mono >= x.rowsAt {
-		if cost, rowsDone = x.records.DropExpiredRows(until, limit, out); rowsDone {
+	if d.rowsFirst {
+		if cost, rowsDone = x.records.DropExpiredRows(d.until, d.limit, out); rowsDone {
 			x.rowsAt = now.Mono + rowsInterval
 		}
 	}
 	if rowsDone {
-		cost += x.records.DropExpired(until, limit, out)
-		x.rest = now.Mono + time.Duration(float64(dropPause)*(1-float64(late)/float64(dropOverdue)))
+		cost += x.records.DropExpired(d.until, d.limit, out)
+		x.rest = now.Mono + time.Duration(float64(dropPause)*(1-float64(d.late)/float64(dropOverdue)))
 	}
 	x.budget.charge(now.Mono, admission.MessageCost+cost)
 }
+
+// droppableUntil returns the latest expiry of a value whose data may be dropped, in Unix nanoseconds.
+func droppableUntil(now core.Now) int64 { return int64((now.Wall - keptFor()).Truncate(dropSpan)) }
 
 // keptFor returns how long the data is kept after the expiry of its value.
 func keptFor() time.Duration {
@@ -175,5 +207,5 @@ func (x *Expiry) dropDue() time.Duration {
 // Next returns when Tick is due, and false if it is not needed.
 func (x *Expiry) Next() (time.Duration, bool) {
 	at := x.due()
-	return x.budget.allowedAt(at), at != core.Never
+	return max(x.budget.allowedAt(at), x.gate.RetryAt()), at != core.Never
 }

@@ -27,6 +27,9 @@ type Local interface {
 	DueEntries(from, to []byte, limit core.Limit, out *core.Out) (entries [][]byte, next []byte)
 	// DueSet returns the set of an entry's key. current is false if the key has changed, so that the entry no longer applies.
 	DueSet(entry []byte, out *core.Out) (set version.Siblings, current bool)
+	// PrefetchDue returns what DueEntries and DueSet would read, and PrefetchKeys what Read and HoldsHint would.
+	PrefetchDue(from, to []byte, limit core.Limit) core.Prefetch
+	PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch
 	// ReleaseRecord returns what is stored at core.ReleaseKey, or nil.
 	ReleaseRecord(p ring.Partition, out *core.Out) []byte
 	// IsFilled reports whether this disk has copied a partition.
@@ -78,6 +81,7 @@ type Remover struct {
 
 	partitions []*partition // sorted by their next search
 	search     *search      // of the first partition; nil: it has not begun
+	searchGate core.PrefetchGate
 
 	active    peercall.Table[*round] // that exchange messages, oldest first
 	suspended []*round               // sorted by dueAt
@@ -193,8 +197,12 @@ func (rm *Remover) Tick(now core.Now, out *core.Out) {
 	case i >= 0 && rm.active[i].Pending():
 		rm.retry(now, rm.active[i], out)
 	case i >= 0:
-		rm.advance(now, rm.active[i], out)
-	case rm.searchDue() <= now.Mono:
+		if r := rm.active[i]; r.gate.Ready(out, func() core.Prefetch { return rm.prefetchRound(r) }) {
+			r.gate.Reset()
+			rm.advance(now, r, out)
+		}
+	case rm.searchDue() <= now.Mono && rm.searchGate.Ready(out, func() core.Prefetch { return rm.prefetchSearch(now) }):
+		rm.searchGate.Reset()
 		rm.stepSearch(now, out)
 	}
 	rm.schedule(now)
@@ -233,7 +241,7 @@ func (rm *Remover) searchDue() time.Duration {
 	if len(rm.partitions) == 0 || len(rm.active) >= maxActive {
 		return core.Never
 	}
-	return rm.partitions[0].due
+	return max(rm.partitions[0].due, rm.searchGate.RetryAt())
 }
 
 // newNumber returns a number for a round or a track, which differs from those of other starts too. It is not 0.

@@ -26,6 +26,10 @@ const (
 	// batchKeys and batchBytes limit the records that each owner reads for one request. Client requests of the same shard wait meanwhile.
 	batchKeys  = 256
 	batchBytes = 256 << 10
+
+	// coldBatchKeys replaces batchKeys while reads wait for the disk. A member must read the batches of all active rounds
+	// within answerTimeout.
+	coldBatchKeys = 64
 )
 
 // phase is the progress of a round. The package documentation describes the phases.
@@ -54,6 +58,7 @@ type round struct {
 	confirmed []uint64 // during the comparison
 	spans     []span   // of the due index, in which the keys are
 	cursor    cursor
+	gate      core.PrefetchGate
 	changed   filter // of all participants
 
 	exchange
@@ -187,9 +192,16 @@ func (rm *Remover) remove(now core.Now, r *round, out *core.Out) {
 
 // nextBatch reads the next keys of a round. It may return none before the end.
 func (rm *Remover) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.KeyDigest) {
+	hadEntries, most := len(r.cursor.entries) > 0, batchKeys
 	rm.read(now, &r.cursor, out)
+	if out.PrefetchMode != core.PrefetchNothing {
+		if !hadEntries {
+			return nil // the next step prefetches their records
+		}
+		most = coldBatchKeys
+	}
 	records, size := 0, 0
-	for len(r.cursor.entries) > 0 && records < batchKeys && size < batchBytes {
+	for len(r.cursor.entries) > 0 && records < most && size < batchBytes {
 		entry, key := r.cursor.take()
 		hash := rm.hashOf(key)
 		if !r.includes(key, hash) {

@@ -175,12 +175,9 @@ const skippedPerRow = 32
 func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
 	x := &r.due
 	for ; x.rowsIn < len(x.expiries); x.rowsIn++ {
-		p := ring.Partition(x.rowsIn*r.config.Shards + r.config.Shard)
-		if x.expiries[x.rowsIn] > until || r.rows.arrivals[p] == nil {
-			continue
-		}
-		from, to := core.DueRange(p, core.DueDrop, x.expiries[x.rowsIn], until)
-		if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
+		p := r.duePartition(x.rowsIn)
+		from, to := r.expiredRowsRange(x.rowsIn, until)
+		if from == nil {
 			continue
 		}
 		entries, next := r.DueEntries(from, to, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes}, out)
@@ -203,6 +200,19 @@ func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) 
 	}
 	x.rowsIn = 0
 	return 0, true
+}
+
+// expiredRowsRange returns the entries that DropExpiredRows has yet to read for an index of dueIndex.expiries, or nil.
+func (r *Replica) expiredRowsRange(i int, until int64) (from, to []byte) {
+	x, p := &r.due, r.duePartition(i)
+	if x.expiries[i] > until || r.rows.arrivals[p] == nil {
+		return nil, nil
+	}
+	from, to = core.DueRange(p, core.DueDrop, x.expiries[i], until)
+	if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
+		return nil, nil
+	}
+	return from, to
 }
 
 // scanExpiries returns entries of the kind DueDrop until a time, and a time before which no other entry is due. There are none before

@@ -59,18 +59,14 @@ func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
 // EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
 // instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
 func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
-	e, kinds := &r.eviction, [...]core.DueKind{core.DueExpired, core.DueHidden}
-	if e.ranges >= len(kinds)*len(r.due.expiries) {
+	e := &r.eviction
+	kind, from, to := r.hiddenRange(until)
+	if from == nil {
 		e.ranges = 0
 		return 0, true
 	}
 	if e.from == nil {
 		e.from = make(map[int][]byte)
-	}
-	kind := kinds[e.ranges%len(kinds)]
-	from, to := core.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
-	if earlier := e.from[e.ranges]; earlier != nil && string(earlier) < string(to) {
-		from = earlier
 	}
 	entries, next := r.DueEntries(from, to, limit, out)
 	for _, entry := range entries {
@@ -88,6 +84,20 @@ func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (byt
 		e.ranges++
 	}
 	return bytes, false
+}
+
+// hiddenRange returns the entries that EvictHidden reads next, or nil at the end of a pass.
+func (r *Replica) hiddenRange(until int64) (kind core.DueKind, from, to []byte) {
+	e, kinds := &r.eviction, [...]core.DueKind{core.DueExpired, core.DueHidden}
+	if e.ranges >= len(kinds)*len(r.due.expiries) {
+		return 0, nil, nil
+	}
+	kind = kinds[e.ranges%len(kinds)]
+	from, to = core.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
+	if earlier := e.from[e.ranges]; earlier != nil && string(earlier) < string(to) {
+		from = earlier
+	}
+	return kind, from, to
 }
 
 func (r *Replica) evictHidden(entry []byte, until int64, out *core.Out) (bytes int) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // The functions of this file say what a step would read from the engine. They return nil if that is nothing. They ignore errors,
@@ -12,9 +14,9 @@ import (
 
 var errUncached = errors.New("a page is not in memory")
 
-// IsCached reports whether the replica of a key is probably in memory, or is known to be missing.
-func (r *Replica) IsCached(key core.Key) bool {
-	return r.store.cache.has(key.Data()) || r.store.missing.has(key.Data()) || r.store.large.find(key.Data()) != nil
+// isCached reports whether a record is probably in memory, or is known to be missing.
+func (r *Replica) isCached(storeKey []byte) bool {
+	return r.store.cache.has(storeKey) || r.store.missing.has(storeKey) || r.store.large.find(storeKey) != nil
 }
 
 // cachedTrees returns the trees as far as they are in memory. It calls missing with the store key of a page that is not.
@@ -54,7 +56,7 @@ func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
 
 // PrefetchKey returns what a read or a write of a key needs.
 func (r *Replica) PrefetchKey(key core.Key, writes bool) core.Prefetch {
-	if r.IsCached(key) {
+	if r.isCached(key.Data()) {
 		return nil
 	}
 	var pages core.Prefetch
@@ -78,4 +80,136 @@ func (r *Replica) prefetchPages(row core.Key) core.Prefetch {
 	return func(store core.Reader) {
 		_, _, _ = (&rowTrees{get: store.Get, cache: new(pageCache)}).find(name, entry)
 	}
+}
+
+// PrefetchHint returns what a read or a write of a key's hint or marker needs.
+func (r *Replica) PrefetchHint(key core.Key) core.Prefetch {
+	if !r.hints.mayHave(key) || r.isCached(key.Hint()) {
+		return nil
+	}
+	return core.PrefetchKeys(key.Hint())
+}
+
+// PrefetchKeys returns what reading the replicas and hints of some keys needs, up to about a size.
+func (r *Replica) PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch {
+	var storeKeys [][]byte
+	for _, key := range keys {
+		storeKeys = append(storeKeys, key.Data())
+		if r.hints.mayHave(key) {
+			storeKeys = append(storeKeys, key.Hint())
+		}
+	}
+	if storeKeys = slices.DeleteFunc(storeKeys, r.isCached); len(storeKeys) == 0 {
+		return nil
+	}
+	return func(store core.Reader) { store.GetAll(storeKeys, maxBytes) }
+}
+
+// PrefetchChunk returns what Chunk needs for a partition.
+func (r *Replica) PrefetchChunk(p ring.Partition, after core.Key, limit core.Limit) core.Prefetch {
+	from, to := core.DataRange(r.hints.span(p))
+	return core.PrefetchScan(startAfter(from, after.Data()), to, limit)
+}
+
+// startAfter returns where a scan that begins at from continues after a store key.
+func startAfter(from, after []byte) []byte {
+	if string(after) < string(from) {
+		return from
+	}
+	return append(slices.Clip(after), 0)
+}
+
+// PrefetchList returns what List needs for a partition.
+func (r *Replica) PrefetchList(p ring.Partition, m *core.List) core.Prefetch {
+	limit := m.Bounded().Limit
+	switch _, hasHints := r.hints.find(p); {
+	case m.Hints && (!hasHints || m.UsesRowIndex()):
+		return nil
+	case m.Hints:
+		return r.PrefetchHints([]ring.Partition{p}, m.After, limit)
+	case m.Rows != nil:
+		return r.PrefetchRange(*m.Rows, limit.Keys)
+	case m.Collections:
+		return prefetchCollections(p, string(m.Prefix), m.After, limit)
+	}
+	return r.PrefetchChunk(p, m.After, limit)
+}
+
+// prefetchCollections returns what listCollections needs.
+func prefetchCollections(p ring.Partition, prefix string, after core.Key, limit core.Limit) core.Prefetch {
+	return func(store core.Reader) {
+		search := collectionSearch{&rowTrees{get: store.Get, cache: new(pageCache)}, p, replicaEntry, prefix}
+		var keys [][]byte
+		row, err := search.next(after.Collection())
+		for ; err == nil && !row.IsZero() && len(keys) < limit.Keys; row, err = search.next(row.Collection()) {
+			keys = append(keys, row.Data())
+		}
+		store.GetAll(keys, limit.Bytes)
+	}
+}
+
+// keyRange is the store keys in [from, to).
+type keyRange struct{ from, to []byte }
+
+// scanRanges scans one range after the other, until they have used up a limit together. It returns the keys.
+func scanRanges(store core.Reader, ranges []keyRange, limit core.Limit) (keys [][]byte) {
+	for _, in := range ranges {
+		next, err := store.Scan(in.from, in.to, limit, func(key, value []byte) bool {
+			keys = append(keys, key)
+			limit.Keys--
+			limit.Bytes -= len(key) + len(value)
+			return true
+		})
+		if err != nil || next != nil || limit.Keys <= 0 || limit.Bytes <= 0 {
+			break
+		}
+	}
+	return keys
+}
+
+// PrefetchHints returns what HintChunk needs for some partitions. The first one begins at a key, unless that is zero.
+func (r *Replica) PrefetchHints(partitions []ring.Partition, at core.Key, limit core.Limit) core.Prefetch {
+	if len(partitions) == 0 {
+		return nil
+	}
+	ranges := make([]keyRange, len(partitions))
+	for i, p := range partitions {
+		ranges[i].from, ranges[i].to = core.HintRange(r.hints.span(p))
+	}
+	if !at.IsZero() && r.hints.partitionOf(at) == partitions[0] {
+		ranges[0].from = at.Hint()
+	}
+	return func(store core.Reader) {
+		keys := scanRanges(store, ranges, limit)
+		for i, hint := range keys {
+			keys[i] = core.KeyAt(hint).Data() // a marker's data is in the replica
+		}
+		store.GetAll(keys, 2*limit.Bytes) // the step counts only the sets, which are smaller than their records
+	}
+}
+
+// PrefetchBuckets returns what Bucket needs for some spans.
+func (r *Replica) PrefetchBuckets(p ring.Partition, spans []merkle.Span, after core.Key, limit core.Limit) core.Prefetch {
+	first, last := r.trees.Span(p)
+	var ranges []keyRange
+	for _, span := range spans {
+		a, b := span.Positions(uint64(first), uint64(last))
+		from, to := core.DataRange(ring.Position(a), ring.Position(b))
+		if from = startAfter(from, after.Data()); string(from) < string(to) {
+			ranges = append(ranges, keyRange{from, to})
+		}
+	}
+	return func(store core.Reader) { scanRanges(store, ranges, limit) }
+}
+
+// PrefetchTrees returns what BuildTrees needs.
+func (r *Replica) PrefetchTrees(limit core.Limit) core.Prefetch { return r.trees.Prefetch(limit) }
+
+// PrefetchCopies returns what StoreCopies needs.
+func (r *Replica) PrefetchCopies(copies []core.Copy) core.Prefetch {
+	if len(copies) == 0 {
+		return nil
+	}
+	end := append(slices.Clip(copies[len(copies)-1].Key.Data()), 0)
+	return core.PrefetchScan(copies[0].Key.Data(), end, core.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes})
 }

@@ -97,6 +97,7 @@ func (w *world) drain(p *process, l *loop) {
 	}
 	now := core.Now{Mono: w.mono(p), Wall: w.wall(p), Resumed: p.resumed}
 	l.out.Reset()
+	l.out.PrefetchMode = w.prefetchMode(p)
 	for range min(len(l.queue)-l.head, node.MaxDrain) {
 		in := l.queue[l.head]
 		l.queue[l.head] = nil
@@ -168,6 +169,8 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		l.machine.Durable(now, uint64(in), out)
 	case ingested:
 		l.shard.Ingested(now, out)
+	case prefetched:
+		l.shard.Prefetched(now, in.job, out)
 	case tick:
 		l.machine.Tick(now, out)
 	case *core.View:
@@ -236,6 +239,7 @@ func (w *world) carryOut(p *process, l *loop) {
 	if len(out.Ingest) > 0 {
 		w.beginIngest(p, l)
 	}
+	w.beginPrefetches(p, l)
 	w.sendAll(p, l, out.Sends, out.Replies)
 	if withRows {
 		w.load.wakeWatchers(p, out.Changed)

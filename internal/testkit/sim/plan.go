@@ -47,13 +47,14 @@ type Plan struct {
 	ClusterPlan
 	ClientPlan
 	SlicePlan
-	RestoreShare float64      // of the operations of clients
-	FirstFormat  core.Format  // that the nodes read at the beginning; 0: the newest one
-	Visitors     int          // of applications; see WithApplications
-	Transactions bool         // see WithTransactions
-	FirstOwner   bool         // the writes of mixed keys go to their first owners
-	Rows         bool         // most keys are rows; see WithRows
-	Guarded      *GuardedPlan // nil: there are no guarded keys; see WithGuarded
+	PrefetchTime time.Duration // the mean time of a prefetch; 0: the nodes do not prefetch
+	RestoreShare float64       // of the operations of clients
+	FirstFormat  core.Format   // that the nodes read at the beginning; 0: the newest one
+	Visitors     int           // of applications; see WithApplications
+	Transactions bool          // see WithTransactions
+	FirstOwner   bool          // the writes of mixed keys go to their first owners
+	Rows         bool          // most keys are rows; see WithRows
+	Guarded      *GuardedPlan  // nil: there are no guarded keys; see WithGuarded
 
 	// The network and the disks without faults. Latency is the typical time of a message.
 	Latency     time.Duration
@@ -181,6 +182,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
 	p.drawSlices(core.Stream(seed, "sim/slices"))
+	p.drawPrefetches(core.Stream(seed, "sim/prefetches"))
 	p.drawDamage(core.Stream(seed, "sim/damage"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })

@@ -99,6 +99,7 @@ func (t *tracer) walk(v reflect.Value) {
 		} else if !v.IsNil() && v.Type() != reflect.TypeFor[core.ResultReceiver]() {
 			t.walk(v.Elem())
 		}
+	case reflect.Func: // of a prefetch
 	default:
 		t.number(v.Uint()) // it panics for a map, whose order would differ between runs
 	}
