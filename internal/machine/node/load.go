@@ -204,6 +204,7 @@ func (b *background) status() core.Background {
 		s.Waits += l.Waits
 	}
 	if s.Limited {
+		s.Yielding = b.budget.TimeShare > 0 && b.budget.TimeShare < 1
 		if rate := b.limiter.BytesPerSecond(); rate != admission.TopRate {
 			s.BytesPerSecond = rate
 		}

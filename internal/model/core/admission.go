@@ -43,6 +43,8 @@ type LoadReport struct {
 // Background is the state of a node's background work, for status and metrics.
 type Background struct {
 	Limited bool // false: background work has no limit
+	// Yielding is set while clients are present, so that background work gets only a share of the time.
+	Yielding bool
 	// Slots is the current number of slots, and MaxSlots its upper limit. Held and Wanted are
 	// the sums of the latest reports of the shards.
 	Slots, MaxSlots, Held, Wanted int

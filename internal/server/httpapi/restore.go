@@ -41,7 +41,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		prefix, _ := transferPrefix(r) // checkRestoredPrefix has checked it
 		s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Restore, auditlog.Prefix(prefix), "replace", q.replace)
 	}
-	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Replace: q.replace, DryRun: q.dryRun}
+	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Turns: s.restoreTurns, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {
 		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
 			s.fail(w, r, failed(core.OpGuardedWrite, result))

@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/console"
+	"github.com/dynamo-kv/dynamo/internal/server/restore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -115,6 +116,7 @@ type Server struct {
 
 	codec               *backup.Codec
 	transfers, restores *semaphore.Weighted // see maxTransfers
+	restoreTurns        restore.Turns
 	audit               auditlog.Transfers
 
 	// The values of headers that never change. A value is shown as bytes, not as a page of
@@ -148,7 +150,8 @@ func New(o Options) *Server {
 	s := &Server{
 		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
-		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
+		restoreTurns: restore.NewTurns(),
+		anything:     []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
 		running: semaphore.NewWeighted(math.MaxInt64), overviews: semaphore.NewWeighted(maxOverviews), sizeReports: semaphore.NewWeighted(maxSizeReports),
 	}
 	s.routes = s.newRoutes()

@@ -35,6 +35,7 @@ const (
 type Writer struct {
 	Backend rules.Backend
 	Limits  rules.Limits
+	Turns   Turns
 	// Replace says that keys whose values differ from the backup are overwritten. Otherwise only missing keys are written.
 	Replace bool
 	// DryRun says that the keys are only counted.
@@ -70,9 +71,9 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 	for range min(atOnce(w.Backend.Status().Background), len(records)) {
 		all.Go(func() {
 			for r := range next {
-				f, err := w.restoreKey(ctx, r)
+				f, err := w.restoreInTurn(ctx, r)
 				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
-					f, err = w.restoreKey(ctx, target{Record: r.Record, minted: r.minted})
+					f, err = w.restoreInTurn(ctx, target{Record: r.Record, minted: r.minted})
 				}
 				mu.Lock()
 				switch {
