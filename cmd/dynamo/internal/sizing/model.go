@@ -26,6 +26,8 @@ const (
 	reserve = 2
 	// leastCores is the smallest machine that was measured.
 	leastCores = 2
+	// mostCores is what a node can use. It is computed from the serial share of a write's CPU time, and not measured.
+	mostCores = 32
 	// measuredKeys is the largest number of keys on a node that was measured.
 	measuredKeys = 10_000_000
 )
@@ -42,6 +44,10 @@ type engine struct {
 	dataOnDisk float64 // bytes on the disk for each byte of a record that was written once; 0 without a disk
 	grownData  float64 // the same while keys are overwritten
 
+	blockBytes  float64 // of data for each entry of an index on the disk; 0: there is no such index
+	transfers   float64 // how often logs and compactions write or read each byte of a put
+	pagesPerPut float64 // that are written at random places
+
 	get, put float64 // CPU time, relative to pebble
 }
 
@@ -50,10 +56,14 @@ const engineNames = "pebble, lss, bolt, badger or memory"
 // engineCosts returns the costs of each engine, by its name.
 func engineCosts() map[string]engine {
 	return map[string]engine{
-		"pebble": {memory: 450 * mib, memoryPerKey: 8, disk: 110 * mib, dataOnDisk: 1, grownData: 2, get: 1, put: 1},
-		"lss":    {memory: 160 * mib, memoryPerKey: 80, keysInMemory: true, disk: 64 * mib, dataOnDisk: 1, grownData: 2, get: 0.4, put: 0.5},
-		"bolt":   {memory: 130 * mib, dataOnDisk: 1.7, grownData: 2.5, get: 0.1, put: 1.1},
-		"badger": {memory: 350 * mib, memoryPerKey: 8, dataOnDisk: 1, grownData: 4, get: 0.2, put: 0.7},
+		"pebble": {
+			memory: 450 * mib, memoryPerKey: 8, disk: 110 * mib, dataOnDisk: 1, grownData: 2, blockBytes: 8 * kib, transfers: 20, get: 1, put: 1,
+		},
+		"lss": {
+			memory: 160 * mib, memoryPerKey: 80, keysInMemory: true, disk: 64 * mib, dataOnDisk: 1, grownData: 2, transfers: 4, get: 0.4, put: 0.5,
+		},
+		"bolt":   {memory: 130 * mib, dataOnDisk: 1.7, grownData: 2.5, blockBytes: 4 * kib, transfers: 1, pagesPerPut: 3, get: 0.1, put: 1.1},
+		"badger": {memory: 350 * mib, memoryPerKey: 8, dataOnDisk: 1, grownData: 4, blockBytes: 4 * kib, transfers: 20, get: 0.2, put: 0.7},
 		"memory": {memory: 120 * mib, memoryPerKey: 112, dataInMemory: 1.5, get: 0.1, put: 0.2},
 	}
 }
@@ -111,6 +121,8 @@ type resources struct {
 	MemoryBytes int64   `json:"memory_bytes"`
 	DiskBytes   int64   `json:"disk_bytes"`
 	Cores       float64 `json:"cores"`
+	IOPS        int64   `json:"disk_iops"`
+	Throughput  int64   `json:"disk_bytes_per_second"`
 }
 
 // estimate is the output of dynamo size.
@@ -122,6 +134,9 @@ type estimate struct {
 	CachedMemoryBytes int64     `json:"cached_memory_bytes"` // with which the system can cache all files
 	RefillSeconds     int64     `json:"refill_seconds"`      // in which a node copies its data to an empty disk
 	Extrapolated      bool      `json:"extrapolated"`        // a node has more keys than were measured
+	IndexBytes        int64     `json:"index_bytes"`         // of indexes and filters, for which Provide has memory
+	// AdvisedNodes is set if fewer nodes would need more than mostCores each, unless even maxNodes would.
+	AdvisedNodes int `json:"advised_nodes,omitzero"`
 }
 
 // estimate returns what each node needs for this load.
@@ -151,14 +166,34 @@ func (l load) estimate() *estimate {
 	micros := float64(l.Gets)*c.get*float64(readers)/2 + float64(l.Puts)*c.put*float64(l.Copies)/3
 	cores := micros / 1e6 / float64(l.Nodes)
 
-	return &estimate{
-		load: l, NodeKeys: int64(keys), Extrapolated: keys > measuredKeys,
-		Uses:              resources{int64(memory), int64(disk), math.Ceil(cores*100) / 100},
-		Provide:           resources{wholeGiB(reserve * memory), wholeGiB(grownDisk), max(leastCores, math.Ceil(reserve*cores))},
+	index := e.indexBytes(entries, data)
+	provided := wholeGiB(reserve * (memory + index))
+	result := &estimate{
+		load: l, NodeKeys: int64(keys), Extrapolated: keys > measuredKeys, IndexBytes: int64(index),
+		Uses:              resources{MemoryBytes: int64(memory), DiskBytes: int64(disk), Cores: math.Ceil(cores*100) / 100},
+		Provide:           resources{MemoryBytes: provided, DiskBytes: wholeGiB(grownDisk), Cores: max(leastCores, math.Ceil(reserve*cores))},
 		CachedMemoryBytes: wholeGiB(reserve*memory + disk),
 		RefillSeconds:     int64(math.Ceil(data / refillRate)),
 	}
+	if disk > 0 {
+		cached := float64(provided) - memory - index
+		result.addDiskLoad(l.diskLoad(&e, max(0, 1-cached/disk)))
+	}
+	return result
+}
+
+// withEnoughNodes returns the estimate for the fewest further nodes that need at most mostCores each, or nil if maxNodes are too few.
+// copies is the number that a large cluster would have.
+func (l load) withEnoughNodes(copies int) *estimate {
+	for l.Nodes < maxNodes {
+		l.Nodes++
+		l.Copies = min(copies, l.Nodes)
+		if e := l.estimate(); e.Provide.Cores <= mostCores {
+			return e
+		}
+	}
+	return nil
 }
 
 // wholeGiB rounds a size up to whole GiB.
-func wholeGiB(bytes float64) int64 { return int64(math.Ceil(bytes/gib)) * gib }
+func wholeGiB(bytes float64) int64 { return roundUp(bytes, gib) }

@@ -53,7 +53,7 @@ docs/size.md says what the estimate assumes, and how far off it can be.`,
 		if err != nil {
 			return cli.Usage(cmd, err)
 		}
-		e := l.estimate()
+		e := s.advise(l, cmd.Flags().Changed("nodes"))
 		return cli.PrintResult(cmd, s.asJSON, e, e.text())
 	}
 	return cmd
@@ -66,7 +66,7 @@ func (s *flags) register(cmd *cobra.Command) {
 	f.StringVar(&s.value, "value", "", "average size of a value, such as 100 or 1KiB (required)")
 	f.StringVar(&s.key, "key", "32", "average size of a key")
 	f.BoolVar(&s.rows, "rows", false, "the keys are rows: --key is the size of collection name plus sort key, and a range counts as one get for each 7 rows")
-	f.IntVar(&s.nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&s.nodes, "nodes", 3, "number of nodes; without this flag, enough that each needs at most 32 cores")
 	f.IntVar(&s.copies, "copies", 3, "copies of each key, as --n of the nodes; at most one on each node")
 	f.StringVar(&s.engine, "engine", "pebble", "storage engine: "+engineNames)
 	f.StringVar(&s.gets, "gets", "1000", "reads a second, in the whole cluster")
@@ -95,6 +95,22 @@ func (s *flags) load() (load, error) {
 	)
 }
 
+// advise returns the estimate for a load. If its nodes would need too many cores, it takes more nodes, or only names their
+// number if the user has chosen one.
+func (s *flags) advise(l load, nodesChosen bool) *estimate {
+	e := l.estimate()
+	if e.Provide.Cores <= mostCores {
+		return e
+	}
+	if larger := l.withEnoughNodes(s.copies); larger != nil {
+		if !nodesChosen {
+			e = larger
+		}
+		e.AdvisedNodes = larger.Nodes
+	}
+	return e
+}
+
 // text returns the estimate for people.
 func (e *estimate) text() string {
 	var b cli.Page
@@ -109,9 +125,20 @@ func (e *estimate) text() string {
 		{"keys", grouped(e.NodeKeys), "-"},
 		{"memory", size(e.Uses.MemoryBytes), size(e.Provide.MemoryBytes)},
 		{"disk", size(e.Uses.DiskBytes), size(e.Provide.DiskBytes)},
+		{"disk IOPS", grouped(e.Uses.IOPS), grouped(e.Provide.IOPS)},
+		{"disk MB/s", grouped(e.Uses.Throughput / 1e6), grouped(e.Provide.Throughput / 1e6)},
 		{"cores", fmt.Sprintf("%.2f", e.Uses.Cores), fmt.Sprintf("%.0f", e.Provide.Cores)},
 	})
 	b.Linef("\nPROVIDE includes a reserve for rewritten data, peaks and a failed node.")
+	switch {
+	case e.AdvisedNodes > 0:
+		b.Linef("Use at least %d nodes, because a node can use only about %d cores.", e.AdvisedNodes, mostCores)
+	case e.Provide.Cores > mostCores:
+		b.Linef("Use several clusters, because a node can use only about %d cores, and %s nodes are too few.", mostCores, grouped(maxNodes))
+	}
+	if e.IndexBytes >= mib {
+		b.Linef("The memory includes %s for indexes and filters.", size(e.IndexBytes))
+	}
 	if e.Uses.DiskBytes > 0 {
 		b.Linef("With about %s of memory, reads do not wait for the disk.", size(e.CachedMemoryBytes))
 	}

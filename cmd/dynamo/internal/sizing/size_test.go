@@ -47,7 +47,7 @@ func TestDocumentedSizes(t *testing.T) {
 	}
 	generated.Part(t, page, "example", "```\n$ dynamo size "+example+"\n"+out+"```\n", *update)
 
-	table := generated.NewTable("keys", "value", "nodes", "gets and puts a second, each", "memory", "memory to cache all data", "disk", "cores")
+	table := generated.NewTable("keys", "value", "nodes", "gets and puts a second, each", "memory", "memory to cache all data", "disk", "IOPS", "MB/s", "cores")
 	for _, r := range []struct {
 		keys, value string
 		nodes       int
@@ -55,7 +55,8 @@ func TestDocumentedSizes(t *testing.T) {
 	}{{"1M", "100", 3, "1k"}, {"1M", "10KiB", 3, "1k"}, {"10M", "100", 3, "10k"}, {"10M", "1KiB", 3, "10k"}, {"30M", "1KiB", 9, "30k"}, {"100M", "1KiB", 30, "100k"}, {"100M", "10KiB", 3, "1k"}} {
 		e := estimateOf(t, fmt.Sprintf("--keys %s --value %s --nodes %d --gets %s --puts %[4]s", r.keys, r.value, r.nodes, r.rate))
 		table.Add(grouped(e.Keys), size(e.ValueBytes), fmt.Sprint(e.Nodes), grouped(e.Gets),
-			size(e.Provide.MemoryBytes), size(e.CachedMemoryBytes), size(e.Provide.DiskBytes), fmt.Sprint(e.Provide.Cores))
+			size(e.Provide.MemoryBytes), size(e.CachedMemoryBytes), size(e.Provide.DiskBytes),
+			grouped(e.Provide.IOPS), grouped(e.Provide.Throughput/1e6), fmt.Sprint(e.Provide.Cores))
 	}
 	generated.Part(t, page, "sizes", table.String(), *update)
 }
@@ -103,7 +104,7 @@ func TestMeasurements(t *testing.T) {
 // The puts are overwrites. The model is fitted only to the first four figures.
 func TestMeasuredCPU(t *testing.T) {
 	// With this rate on three nodes, the cores of a node equal the microseconds of a request.
-	const gets, puts = " --gets 3M --puts 0", " --gets 0 --puts 3M"
+	const gets, puts = " --nodes 3 --gets 3M --puts 0", " --nodes 3 --gets 0 --puts 3M"
 	for line, micros := range map[string]float64{
 		"--keys 1M --value 1KiB" + gets:        140,
 		"--keys 1M --value 1KiB" + puts:        430,
@@ -145,7 +146,8 @@ func TestShares(t *testing.T) {
 func TestLargest(t *testing.T) {
 	for name := range engineCosts() {
 		e := estimateOf(t, fmt.Sprintf("--keys %d --key %d --value %d --gets %d --puts %[4]d --engine %s", int64(maxKeys), maxKeyBytes, maxValueBytes, maxRate, name))
-		if e.Provide.MemoryBytes < e.Uses.MemoryBytes || e.Provide.DiskBytes < e.Uses.DiskBytes || e.CachedMemoryBytes < 1<<59 || !e.Extrapolated {
+		if e.Provide.MemoryBytes < e.Uses.MemoryBytes || e.Provide.DiskBytes < e.Uses.DiskBytes || e.CachedMemoryBytes < 1<<59 || !e.Extrapolated ||
+			e.Provide.Throughput < e.Uses.Throughput {
 			t.Errorf("%s: %+v", name, e)
 		}
 	}
@@ -191,5 +193,34 @@ func TestRowsNeedMoreThanKeys(t *testing.T) {
 	l.Rows = true
 	if rows := l.estimate().Uses; rows.DiskBytes-keys.DiskBytes != 96e7 || rows.Cores <= keys.Cores || rows.MemoryBytes <= keys.MemoryBytes {
 		t.Errorf("rows use %+v, and keys %+v", rows, keys)
+	}
+}
+
+func TestDiskLoad(t *testing.T) {
+	const gets = " --value 10KiB --gets 3000 --puts 0"
+	if cached := estimateOf(t, "--keys 1000"+gets); cached.Uses.IOPS != 0 {
+		t.Errorf("gets of cached data need %d IOPS", cached.Uses.IOPS)
+	}
+	e := estimateOf(t, "--keys 100M"+gets)
+	if e.Uses.IOPS < 1950 || e.Uses.IOPS > 2000 || e.Uses.Throughput != 21e6 {
+		t.Errorf("2,000 reads of 10 KiB on each node use %+v", e.Uses)
+	}
+	if e.IndexBytes < 4*gib || e.Provide.MemoryBytes < e.Uses.MemoryBytes+e.IndexBytes {
+		t.Errorf("a terabyte gets %s of memory, and has %s of indexes", size(e.Provide.MemoryBytes), size(e.IndexBytes))
+	}
+}
+
+func TestMoreNodesInsteadOfMoreCores(t *testing.T) {
+	const line = "--keys 1M --value 1KiB --puts 200k"
+	e := estimateOf(t, line)
+	if e.Nodes <= 3 || e.AdvisedNodes != e.Nodes || e.Provide.Cores > mostCores {
+		t.Errorf("without --nodes: %+v", e)
+	}
+	fewer := estimateOf(t, fmt.Sprint(line, " --nodes ", e.Nodes-1))
+	if fewer.Nodes != e.Nodes-1 || !strings.Contains(fewer.text(), fmt.Sprintf("Use at least %d nodes", e.Nodes)) {
+		t.Errorf("with too few nodes:\n%s", fewer.text())
+	}
+	if huge := estimateOf(t, line+" --puts 1e9"); !strings.Contains(huge.text(), "Use several clusters") {
+		t.Errorf("with too many puts:\n%s", huge.text())
 	}
 }
