@@ -124,6 +124,9 @@ type Stats struct {
 	// FsyncTimes is the histogram of their durations, with the bounds of
 	// Options.Buckets.
 	FsyncTimes histogram.Histogram
+	// Reads counts the calls of Get, and ReadTime is their total duration. The runtime measures them for all engines.
+	Reads    uint64
+	ReadTime time.Duration
 
 	CacheHits, CacheMisses uint64 // block reads
 	Flushes                uint64 // memory tables that were written to disk

@@ -170,7 +170,11 @@ func (r *Runtime) watchDisk() {
 }
 
 // StorageStats returns the counters of the engine, or earlier ones if the disk blocks it.
-func (r *Runtime) StorageStats() storage.Stats { return r.engine.Stats() }
+func (r *Runtime) StorageStats() storage.Stats {
+	stats := r.engine.Stats()
+	stats.Reads, stats.ReadTime = r.reads.gets.Load(), time.Duration(r.reads.getTime.Load())
+	return stats
+}
 
 // Sync begins to sync all earlier commits. The engine itself reports a failure.
 func (r *Runtime) Sync() { r.engine.Commit(nil, core.Sync, func(error) {}) }

@@ -30,8 +30,10 @@ type prefetcher struct {
 	turns               diskTurns
 	closed              atomic.Bool
 
-	clientReads     readSpeed // point reads of client prefetches and of loops
-	backgroundReads readSpeed // all other reads
+	clientReads     readSpeed     // point reads of client prefetches and of loops
+	backgroundReads readSpeed     // all other reads
+	gets            atomic.Uint64 // since the start
+	getTime         atomic.Int64  // of these gets, in nanoseconds
 }
 
 func newPrefetcher(e Engine) *prefetcher {

@@ -59,7 +59,10 @@ func (p *prefetcher) mode() core.PrefetchMode {
 func (p *prefetcher) read(key []byte, speed *readSpeed) ([]byte, error) {
 	began := time.Now()
 	value, err := p.engine.Get(key)
-	speed.observe(time.Since(began) - time.Duration(len(value))*copyTime)
+	took := time.Since(began)
+	p.gets.Add(1)
+	p.getTime.Add(int64(took))
+	speed.observe(took - time.Duration(len(value))*copyTime)
 	return value, err
 }
 

@@ -59,6 +59,7 @@ type Status struct {
 	Background        Background  `json:"background"`
 	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
 	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
+	Disk              Disk        `json:"disk,omitzero"`     // absent if the node has neither read nor synced lately
 	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
 	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and
 	// until an upgrade from release 0.4 is complete.
@@ -233,6 +234,12 @@ type Background struct {
 	BytesPerSecond int64   `json:"bytes_per_second"` // 0 means no limit
 	P99            float64 `json:"p99_ms"`           // of client requests; 0 means too few requests
 	Threshold      float64 `json:"threshold_ms"`     // P99 above which slots are reduced
+}
+
+// Disk has the latencies of a node's storage in a recent interval of 5 seconds.
+type Disk struct {
+	Read float64 `json:"read_ms"` // the mean time for reading a key, from the disk or from a cache of its blocks; 0 if there was no read
+	Sync float64 `json:"sync_ms"` // the mean time for a sync; 0 if there was none
 }
 
 // Room is the space that the storage has left, and the limits below which it is low and

@@ -35,6 +35,7 @@ func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
 	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
 	out.ClientCertificates, out.SetAside = s.ClientCertificates(), s.SetAside()
+	out.Disk = s.Top.Disk()
 	out.RedisRefusals = s.RedisRefusals()
 	out.RedisOrderWaits = s.RedisOrderWaits()
 	out.SentinelSwitches = s.SentinelSwitches()

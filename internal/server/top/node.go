@@ -15,13 +15,15 @@ type reading struct {
 	at       time.Time
 	syncs    uint64
 	syncTime time.Duration // of all these syncs
+	reads    uint64
+	readTime time.Duration // of all these reads
 
 	compactions, scrubbed, hints, repairs uint64
 }
 
 func readingOf(st *core.ClusterStatus, disk *storage.Stats) reading {
 	return reading{
-		at: time.Now(), syncs: disk.FsyncTimes.Count(), syncTime: disk.FsyncTimes.Sum(),
+		at: time.Now(), syncs: disk.FsyncTimes.Count(), syncTime: disk.FsyncTimes.Sum(), reads: disk.Reads, readTime: disk.ReadTime,
 		compactions: disk.Compactions, scrubbed: disk.Scrub.Bytes, hints: st.Hints.Delivered, repairs: st.Trees.Repaired,
 	}
 }
@@ -37,10 +39,32 @@ func (r *Recorder) describeNode(minute *period) Node {
 		ID: string(r.node), Requests: minute.total.Requests, Bytes: minute.total.Bytes, Slow: minute.slow, DiskHangs: st.DiskHangs,
 		Background: slices.Concat(transfersIn(recent.clients), backgroundOf(&st, before, now)),
 	}
-	if now.syncs > before.syncs {
-		node.Sync = milliseconds((now.syncTime - before.syncTime) / time.Duration(now.syncs-before.syncs))
-	}
+	disk := diskBetween(before, now)
+	node.Read, node.Sync = disk.Read, disk.Sync
 	return node
+}
+
+// Disk returns the latencies of the latest complete interval. It does not ask the engine, whose disk may hang.
+func (r *Recorder) Disk() nodestatus.Disk {
+	if r == nil {
+		return nodestatus.Disk{}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.past) == 0 {
+		return nodestatus.Disk{}
+	}
+	return diskBetween(r.past[len(r.past)-1].began, r.began)
+}
+
+func diskBetween(before, now reading) (disk nodestatus.Disk) {
+	if now.reads > before.reads {
+		disk.Read = milliseconds((now.readTime - before.readTime) / time.Duration(now.reads-before.reads))
+	}
+	if now.syncs > before.syncs {
+		disk.Sync = milliseconds((now.syncTime - before.syncTime) / time.Duration(now.syncs-before.syncs))
+	}
+	return disk
 }
 
 // transfersIn says whether there are backups and restores among some clients.

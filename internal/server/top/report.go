@@ -30,6 +30,8 @@ type Node struct {
 	Bytes    uint64  `json:"bytes"`
 	Slow     uint64  `json:"slow"`    // the number of its requests that took 10 ms or more
 	Sync     float64 `json:"sync_ms"` // the mean time for a sync of its disk in the last 5 to 10 seconds; 0 if there was none
+	// Read is the same for reading a key, from the disk or from a cache of its blocks. It is absent if there was no read.
+	Read float64 `json:"read_ms,omitzero"`
 	// DiskHangs means that its disk does not answer at all.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
 	// Background describes its background work in the last 5 to 10 seconds, such as "backup".

@@ -98,9 +98,14 @@ func TestNodeShowsThePresent(t *testing.T) {
 	r.endInterval()
 	r.endInterval()
 	node.disk.FsyncTimes.Observe(80 * time.Millisecond)
+	node.disk.Reads, node.disk.ReadTime = 4, 2*time.Millisecond
 	node.status.Hints.Delivered++
-	if got := r.Report().Nodes[0]; got.Sync != 80 || !slices.Equal(got.Background, []string{"delivering hints"}) {
+	if got := r.Report().Nodes[0]; got.Sync != 80 || got.Read != 0.5 || !slices.Equal(got.Background, []string{"delivering hints"}) {
 		t.Errorf("%+v", got)
+	}
+	r.endInterval()
+	if got := r.Disk(); got.Sync != 80 || got.Read != 0.5 {
+		t.Errorf("the status has %+v", got)
 	}
 }
 

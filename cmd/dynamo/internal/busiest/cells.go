@@ -32,16 +32,16 @@ func shareCell(share float64) cell {
 	return c
 }
 
-func syncCell(n *top.Node) cell {
+func diskCell(n *top.Node, ms float64) cell {
 	switch {
 	case n.DiskHangs:
 		return cell{"hangs", cli.Red}
-	case n.Sync == 0:
+	case ms == 0:
 		return none()
-	case n.Sync >= float64(top.SlowTime.Milliseconds()): // each write that waits for this disk is slow
-		return cell{durationText(n.Sync), cli.Yellow}
+	case ms >= float64(top.SlowTime.Milliseconds()): // each request that waits for this disk is slow
+		return cell{durationText(ms), cli.Yellow}
 	}
-	return plain(durationText(n.Sync))
+	return plain(durationText(ms))
 }
 
 func workCell(work []string) cell {

@@ -77,11 +77,11 @@ func (v view) addSummary(p *page) {
 }
 
 func (v view) addNodes(p *page) {
-	t := table{columns: []column{left("NODE"), right("DISK SYNC"), right("REQUESTS"), right("BYTES"), right("SLOW"), left("BACKGROUND WORK")}}
+	t := table{columns: []column{left("NODE"), right("DISK SYNC"), right("DISK READ"), right("REQUESTS"), right("BYTES"), right("SLOW"), left("BACKGROUND WORK")}}
 	answered := slices.DeleteFunc(slices.Clone(v.Nodes), func(n top.Node) bool { return n.Error != "" })
 	shown := first(answered, cmp.Or(v.nodes, len(answered)))
 	for _, n := range shown {
-		t.add(plain(n.ID), syncCell(&n), plain(grouped(n.Requests)), plain(space.Size(n.Bytes)), plain(grouped(n.Slow)), workCell(n.Background))
+		t.add(plain(n.ID), diskCell(&n, n.Sync), diskCell(&n, n.Read), plain(grouped(n.Requests)), plain(space.Size(n.Bytes)), plain(grouped(n.Slow)), workCell(n.Background))
 	}
 	p.table(&t)
 	if more := len(answered) - len(shown); more > 0 {

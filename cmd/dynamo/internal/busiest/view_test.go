@@ -25,7 +25,7 @@ func example() *top.Report {
 		Seconds: 60, Requests: 120_000, Bytes: 4 << 30,
 		Nodes: []top.Node{
 			{ID: "n3", Error: "no answer\a"},
-			{ID: "n1", Requests: 120_000, Bytes: 4 << 30, Slow: 2, Sync: 41.52, Background: []string{"backup", "compaction"}},
+			{ID: "n1", Requests: 120_000, Bytes: 4 << 30, Slow: 2, Sync: 41.52, Read: 0.6, Background: []string{"backup", "compaction"}},
 		},
 		KeysByRequests:    []top.BusyKey{{Key: key, Load: load}},
 		KeysByBytes:       []top.BusyKey{{Key: hidden, Load: load}},
@@ -44,8 +44,8 @@ func TestPages(t *testing.T) {
 n3 is missing: no answer\a
 2 requests took 10 ms or more; 'dynamo top --slow' shows why
 
-NODE   DISK SYNC    REQUESTS       BYTES        SLOW  BACKGROUND WORK
-n1       41.5 ms     120,000     4.0 GiB           2  backup, compaction
+NODE   DISK SYNC   DISK READ    REQUESTS       BYTES        SLOW  BACKGROUND WORK
+n1       41.5 ms     0.60 ms     120,000     4.0 GiB           2  backup, compaction
 
 KEYS BY REQUESTS       REQUESTS       BYTES        SIZE  KEY
 ██████······  50.0%      60,000     3.0 GiB     3.4 MiB  a\x1b[2J\n

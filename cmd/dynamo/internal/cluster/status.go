@@ -110,6 +110,9 @@ func (st *status) text(coloured bool) string {
 	if line := st.antiEntropy(); line != "" {
 		b.Linef("%s", line)
 	}
+	if st.Disk != (nodestatus.Disk{}) {
+		b.Linef("disk latency: read %s, sync %s", latencyText(st.Disk.Read), latencyText(st.Disk.Sync))
+	}
 	for i := range st.Replication {
 		b.Linef("%v", &st.Replication[i])
 	}
@@ -176,4 +179,11 @@ func (st *status) antiEntropy() string {
 		line += "; " + cli.Plural(a.TreesBuilding, "hash tree") + " to build"
 	}
 	return line
+}
+
+func latencyText(ms float64) string {
+	if ms == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.2f ms", ms)
 }
