@@ -12,7 +12,7 @@
 // The goroutine that reads a connection adds the requests and messages that have arrived together. Then it steps
 // the loops itself, unless there is much to do: see Process. Waking another goroutine costs more than most steps.
 // On Linux one such goroutine reads many clients and peers, and also syncs the log: see EndRound.
-// While the disk is slow, records that are not in memory are read beside the loop: see prefetcher.
+// While the disk is slow, whatever a step will read is first read outside the loop: see prefetcher.
 // The rows of a range are also prefetched from a fast disk, because there are many.
 // Other requests go before ranges and watches: see rowRead.
 //

@@ -1,9 +1,12 @@
 package runtime
 
 import (
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // oneKey is an engine with one key.
@@ -39,5 +42,48 @@ func TestPrefetchedRecords(t *testing.T) {
 			}
 			s.close()
 		})
+	}
+}
+
+// slowEngine needs a second for each read.
+type slowEngine struct{ Engine }
+
+func (slowEngine) Get([]byte) ([]byte, error) {
+	time.Sleep(time.Second)
+	return nil, core.ErrNotFound
+}
+
+func TestBackgroundReadsYieldToClients(t *testing.T) {
+	const keys = 3 * backgroundDepth
+	for clients, seconds := range map[int]time.Duration{0: 3, backgroundDepth / 2: 6, 2 * backgroundDepth: keys} {
+		bubble.Test(t, func(t *testing.T) {
+			s := &shardStore{prefetcher: newPrefetcher(slowEngine{})}
+			var all sync.WaitGroup
+			for range clients {
+				all.Go(func() { s.fetch(func(core.Reader) { time.Sleep(time.Hour) }, true) })
+			}
+			time.Sleep(time.Second)
+			began := time.Now()
+			s.fetch(core.PrefetchKeys(make([][]byte, keys)...), false)
+			if took := time.Since(began); took != seconds*time.Second {
+				t.Errorf("with %d client reads, %d background reads take %v; want %d s", clients, keys, took, seconds)
+			}
+			all.Wait()
+		})
+	}
+}
+
+func TestSlowDiskOutlastsCacheHits(t *testing.T) {
+	for coldReads, want := range map[int]bool{1: false, 100: true} {
+		var speed readSpeed
+		for range coldReads {
+			speed.observe(5 * time.Millisecond)
+		}
+		for range 200 {
+			speed.observe(5 * time.Microsecond)
+		}
+		if speed.isSlow() != want {
+			t.Errorf("after %d slow reads and 200 fast ones, slow is %v", coldReads, !want)
+		}
 	}
 }

@@ -131,7 +131,9 @@ func (c *chaos) step() {
 		c.now.Mono, c.now.Wall = c.now.Mono+d, c.now.Wall+d
 		c.run(n, func(out *core.Out) { n.Tick(c.now, out) })
 	case x < 930:
-		c.run(n, func(out *core.Out) { n.Submit(c.now, c.clientRequest(), out) })
+		q := c.clientRequest()
+		n.prefetch(n.PrefetchForClient(q))
+		c.run(n, func(out *core.Out) { n.Submit(c.now, q, out) })
 	case x < 930+c.forged:
 		c.forgeRequest(n)
 	case x < 970:
@@ -280,7 +282,23 @@ func (c *chaos) deliver() {
 	case !e.Reply && c.chance(c.forged):
 		c.queue = append(c.queue, to.view.Answer(&e, c.now.Mono+time.Minute, c.forgeAnswer(e.Msg)))
 	default:
+		to.prefetch(to.PrefetchForPeer(&e))
 		c.run(to, func(out *core.Out) { to.Deliver(c.now, &e, out) })
+	}
+}
+
+// prefetch executes a prefetch. Its plan was made before any check of the input.
+func (n *chaosNode) prefetch(read core.Prefetch) {
+	if read != nil {
+		read(serialReader{n.store})
+	}
+}
+
+type serialReader struct{ core.Store }
+
+func (r serialReader) GetAll(keys [][]byte, _ int) {
+	for _, key := range keys {
+		_, _ = r.Get(key)
 	}
 }
 

@@ -1,0 +1,43 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// slowBackend has no keys, and needs a second for each request.
+type slowBackend struct {
+	rules.Backend
+	yielding bool
+}
+
+func (b slowBackend) Status() core.ClusterStatus {
+	return core.ClusterStatus{Background: core.Background{Yielding: b.yielding}}
+}
+
+func (slowBackend) Do(context.Context, *core.Request, time.Duration) core.Result {
+	time.Sleep(time.Second)
+	return core.Result{Code: core.CodeOK}
+}
+
+func TestKeysTakeTurnsOnlyUnderClientLoad(t *testing.T) {
+	for yielding, want := range map[bool]time.Duration{false: 2 * time.Second, true: 8 * time.Second} {
+		bubble.Test(t, func(t *testing.T) {
+			var records []backup.Record
+			for i := range 8 {
+				records = append(records, backup.Record{Key: core.NewKey(fmt.Sprint(i)), Values: []backup.Value{{}}})
+			}
+			w, began := Writer{Backend: slowBackend{yielding: yielding}, Turns: make(Turns, 2)}, time.Now()
+			if got := w.Write(t.Context(), records); got.Written != 8 || time.Since(began) != want {
+				t.Errorf("yielding %v: %+v after %v; want 8 keys after %v", yielding, got, time.Since(began), want)
+			}
+		})
+	}
+}
