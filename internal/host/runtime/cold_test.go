@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	coldKeys       = 300
+	coldKeys       = 400
 	coldPartitions = 4
 	diskTime       = 4 * time.Millisecond
 	// warmTime is how long a record stays in memory after it was read or written.
@@ -138,7 +138,7 @@ func (c *coldCluster) do(q *core.Request) core.Result {
 func (c *coldCluster) write(ttl time.Duration) {
 	value, expires := make([]byte, 1000), int64(0)
 	if c.guarded {
-		value = make([]byte, 12_000) // so that the shards cannot keep most of them as recent writes
+		value = make([]byte, 8000) // so that the shards cannot keep most of them as recent writes
 	}
 	if ttl > 0 {
 		expires = time.Now().Add(ttl).UnixNano()

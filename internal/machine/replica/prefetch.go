@@ -132,7 +132,7 @@ func (r *Replica) PrefetchList(p ring.Partition, m *core.List) core.Prefetch {
 	case m.Collections:
 		return prefetchCollections(p, string(m.Prefix), m.After, limit)
 	}
-	return r.PrefetchChunk(p, m.After, limit)
+	return r.PrefetchChunk(p, m.After, m.ScanLimit())
 }
 
 // prefetchCollections returns what listCollections needs.
@@ -148,13 +148,10 @@ func prefetchCollections(p ring.Partition, prefix string, after core.Key, limit 
 	}
 }
 
-// keyRange is the store keys in [from, to).
-type keyRange struct{ from, to []byte }
-
 // scanRanges scans one range after the other, until they have used up a limit together. It returns the keys.
-func scanRanges(store core.Reader, ranges []keyRange, limit core.Limit) (keys [][]byte) {
+func scanRanges(store core.Reader, ranges []core.KeyRange, limit core.Limit) (keys [][]byte) {
 	for _, in := range ranges {
-		next, err := store.Scan(in.from, in.to, limit, func(key, value []byte) bool {
+		next, err := store.Scan(in.From, in.To, limit, func(key, value []byte) bool {
 			keys = append(keys, key)
 			limit.Keys--
 			limit.Bytes -= len(key) + len(value)
@@ -172,12 +169,12 @@ func (r *Replica) PrefetchHints(partitions []ring.Partition, at core.Key, limit 
 	if len(partitions) == 0 {
 		return nil
 	}
-	ranges := make([]keyRange, len(partitions))
+	ranges := make([]core.KeyRange, len(partitions))
 	for i, p := range partitions {
-		ranges[i].from, ranges[i].to = core.HintRange(r.hints.span(p))
+		ranges[i].From, ranges[i].To = core.HintRange(r.hints.span(p))
 	}
 	if !at.IsZero() && r.hints.partitionOf(at) == partitions[0] {
-		ranges[0].from = at.Hint()
+		ranges[0].From = at.Hint()
 	}
 	return func(store core.Reader) {
 		keys := scanRanges(store, ranges, limit)
@@ -191,15 +188,15 @@ func (r *Replica) PrefetchHints(partitions []ring.Partition, at core.Key, limit 
 // PrefetchBuckets returns what Bucket needs for some spans.
 func (r *Replica) PrefetchBuckets(p ring.Partition, spans []merkle.Span, after core.Key, limit core.Limit) core.Prefetch {
 	first, last := r.trees.Span(p)
-	var ranges []keyRange
+	var ranges []core.KeyRange
 	for _, span := range spans {
 		a, b := span.Positions(uint64(first), uint64(last))
 		from, to := core.DataRange(ring.Position(a), ring.Position(b))
 		if from = startAfter(from, after.Data()); string(from) < string(to) {
-			ranges = append(ranges, keyRange{from, to})
+			ranges = append(ranges, core.KeyRange{From: from, To: to})
 		}
 	}
-	return func(store core.Reader) { scanRanges(store, ranges, limit) }
+	return core.PrefetchRanges(ranges, limit)
 }
 
 // PrefetchTrees returns what BuildTrees needs.

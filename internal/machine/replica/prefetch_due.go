@@ -23,7 +23,7 @@ func recordsOfEntries(entries [][]byte) (keys [][]byte) {
 // PrefetchDue returns what DueEntries needs, and DueSet for each of these entries.
 func (*Replica) PrefetchDue(from, to []byte, limit core.Limit) core.Prefetch {
 	return func(store core.Reader) {
-		store.GetAll(recordsOfEntries(scanRanges(store, []keyRange{{from, to}}, limit)), 2*limit.Bytes)
+		store.GetAll(recordsOfEntries(scanRanges(store, []core.KeyRange{{From: from, To: to}}, limit)), 2*limit.Bytes)
 	}
 }
 
@@ -42,12 +42,12 @@ func (r *Replica) PrefetchExpired(until int64, limit core.Limit) core.Prefetch {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(expiries[a], expiries[b]) })
-	var expired, later []keyRange
+	var expired, later []core.KeyRange
 	for _, i := range order[:min(len(order), maxDueScans)] {
 		from, to := core.DueRange(r.duePartition(i), core.DueDrop, expiries[i], until)
 		_, end := core.DueRange(r.duePartition(i), core.DueDrop, 0, never-1)
-		expired = append(expired, keyRange{from, to})
-		later = append(later, keyRange{to, end})
+		expired = append(expired, core.KeyRange{From: from, To: to})
+		later = append(later, core.KeyRange{From: to, To: end})
 	}
 	return func(store core.Reader) {
 		var keys [][]byte
@@ -70,7 +70,7 @@ func (r *Replica) PrefetchExpiredRows(until int64, limit core.Limit) core.Prefet
 			continue
 		}
 		return func(store core.Reader) {
-			entries := scanRanges(store, []keyRange{{from, to}}, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes})
+			entries := scanRanges(store, []core.KeyRange{{From: from, To: to}}, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes})
 			rows := slices.DeleteFunc(recordsOfEntries(entries), func(key []byte) bool { return !core.IsRowRecord(key) })
 			store.GetAll(rows[:min(len(rows), limit.Keys)], 2*limit.Bytes)
 		}
