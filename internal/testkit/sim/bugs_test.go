@@ -263,6 +263,7 @@ func (s seeded) mustBeFound(t *testing.T, change func(*sim.Plan) *sim.Plan) {
 	missing := slices.Clone(s.checkers)
 	for _, seed := range s.seeds() {
 		plan := change(sim.NewPlan(seed, time.Hour))
+		plan.PrefetchTime = 0 // no seeded bug needs prefetches, and their delays would change which seeds find a bug
 		plan.Rows, plan.StopAt = plan.Rows || sim.RowsInScenarios, missing
 		if !strings.HasPrefix(string(s.bug), "large-") { // the same for indexes
 			plan.LargeVersions = 0
