@@ -51,6 +51,8 @@ type Options struct {
 	// ContinuedBytes is the total size of the values that the caller keeps in memory to continue them (core.Write.Kept).
 	// The log of pebble makes space for them.
 	ContinuedBytes int64
+	// Cores is the number of cores that may commit at a time. Pebble runs enough background work in parallel to keep up with them.
+	Cores int
 	// MemoryBytes is the memory limit of an engine that is not durable. 0 means no
 	// limit.
 	MemoryBytes int64

@@ -30,8 +30,8 @@ const (
 	tempSuffix = ".dbtmp"
 	// metricsPause is the time between two looks at pebble's metrics while an ingest waits for a flush or a compaction.
 	metricsPause = 2 * time.Millisecond
-	// allParts is more than the number of ingests that run at a time, which is one for each shard.
-	allParts = 1 << 16
+	// allParts limits the ingests that write their tables at a time. Each shard may begin one, and each needs buffers and a compressor.
+	allParts = maxWorkers
 )
 
 // ingester writes each batch with core.Bulk as one table of the last level, without the log and without compactions.

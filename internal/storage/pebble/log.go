@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -62,7 +64,7 @@ func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache)
 	size := o.segmentBytes()
 	return writeback.New(writeback.Options{
 		Disk: e.disk, Folder: o.Folder, Marks: e.marks, First: first, WriteBack: e.writeBack,
-		SegmentBytes: size, ContinuedBytes: o.continuedBytes(),
+		SegmentBytes: size, ContinuedBytes: o.continuedBytes(), Pieces: o.workers(),
 		Prepare: func() error {
 			e.releaseCache = cache.Reserve(size) // as pebble does for a memtable
 			e.ingester.pacer.noteLevel0(e.db.Metrics().Levels[0].Sublevels)
@@ -101,11 +103,11 @@ func (e *Engine) endDirectCommits() error {
 }
 
 // writeBack ingests sorted writes. Pebble puts them into level 0, unless they overlap nothing there.
-func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
+func (e *Engine) writeBack(pieces []iter.Seq[core.Write]) error {
 	g := e.ingester
 	e.countLogStalls(storage.StallMemory)
 	e.splitter.update(e.db.Metrics().DiskSpaceUsage())
-	paths, err := g.writeTables(writes, e.splitter)
+	paths, err := g.writePieces(pieces, e.splitter)
 	if err != nil {
 		return err
 	}
@@ -117,13 +119,40 @@ func (e *Engine) writeBack(writes iter.Seq[core.Write]) error {
 		g.await(g.closing, hasSpaceInLevel0)
 	}
 	defer g.holdTables(allParts)()
-	e.filter.addDuring(writes, func() {
+	e.filter.addDuring(joined(pieces), func() {
 		err = g.install(func() error { return e.db.Ingest(context.Background(), paths) })
 	})
 	return err
 }
 
 func hasSpaceInLevel0(m *pebble.Metrics) bool { return m.Levels[0].Sublevels < l0StopTables }
+
+// joined yields the writes of all pieces.
+func joined(pieces []iter.Seq[core.Write]) iter.Seq[core.Write] {
+	return func(yield func(core.Write) bool) {
+		for _, piece := range pieces {
+			for w := range piece {
+				if !yield(w) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// writePieces calls writeTables for all pieces in parallel.
+func (g *ingester) writePieces(pieces []iter.Seq[core.Write], split *splitter) ([]string, error) {
+	paths := make([][]string, len(pieces))
+	var writers errgroup.Group
+	for i, piece := range pieces {
+		writers.Go(func() (err error) {
+			paths[i], err = g.writeTables(piece, split)
+			return err
+		})
+	}
+	err := writers.Wait()
+	return slices.Concat(paths...), err
+}
 
 // writeTables writes sorted writes to new tables for level 0.
 func (g *ingester) writeTables(writes iter.Seq[core.Write], split *splitter) (paths []string, err error) {

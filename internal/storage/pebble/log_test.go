@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -188,5 +190,53 @@ func TestLogOfGrowingValue(t *testing.T) {
 		} else { // an ingest writes the segment back
 			must(t, commit(e, core.Bulk, pair("a", string(value))))
 		}
+	}
+}
+
+// With many cores, a write-back writes several tables at once. A power cut at any moment leaves all of a batch.
+func TestPowerCutDuringParallelWriteBack(t *testing.T) {
+	open := func(fs vfs.FS, create bool) storage.Engine {
+		o := storage.Options{FS: fs, MayLog: logAfter(0), CacheBytes: 1 << 20, Cores: 16}
+		e, err := pebble.Open(pebble.Options{Options: o, Folder: "data", Create: create, MemTableBytes: smallMemTable})
+		must(t, err)
+		return e
+	}
+	var (
+		disk    = faultfs.NewDisk()
+		cutting atomic.Bool
+		mu      sync.Mutex
+		cuts    []*faultfs.Disk
+		tables  = map[string]bool{}
+	)
+	e := open(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if cutting.Load() && faultfs.Mutates(op) {
+			mu.Lock()
+			defer mu.Unlock()
+			cuts = append(cuts, disk.PowerCut(nil, 0))
+			if path.Ext(op.Path) == ".dbtmp" {
+				tables[op.Path] = true
+			}
+		}
+		return nil
+	}), true)
+
+	var batch []core.Write
+	want := map[string]string{}
+	for _, key := range strings.Split("abcdefgh", "") {
+		want[key] = strings.Repeat(key, smallMemTable/8)
+		batch = append(batch, pair(key, want[key]))
+	}
+	must(t, commit(e, core.Sync, batch...))
+	cutting.Store(true)
+	must(t, commit(e, core.Sync, batch[0])) // seals the full segment
+	mustClose(t, e)
+
+	if len(tables) != 4 {
+		t.Errorf("the write-back has written the tables %v, want 4", tables)
+	}
+	for _, cut := range append(cuts, disk) {
+		e := open(cut.FS(), false)
+		mustHave(t, e, want)
+		mustClose(t, e)
 	}
 }

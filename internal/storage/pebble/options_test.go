@@ -35,18 +35,16 @@ func TestLogger(t *testing.T) {
 	}
 }
 
-// TestThrottledCompactions checks that only one compaction may run while requests are
-// slow.
-func TestThrottledCompactions(t *testing.T) {
-	throttled := true
-	o := Options{Options: storage.Options{Throttled: func() bool { return throttled }}}
-	if lower, upper := o.compactions(); lower != 1 || upper != 1 {
-		t.Errorf("%d to %d compactions while requests are slow; want 1", lower, upper)
-	}
-	throttled = false
-	o2 := Options{}
-	lower, upper := o.compactions()
-	if l, u := o2.compactions(); l != lower || u != upper || lower != 1 || upper != max(1, min(maxCompactions, runtime.GOMAXPROCS(0)/2)) {
-		t.Errorf("%d to %d compactions while requests are fast, %d to %d without Throttled", lower, upper, l, u)
+func TestCompactionsFollowTheCores(t *testing.T) {
+	catchUp := min(catchUpCompactions, runtime.GOMAXPROCS(0)/2)
+	for _, c := range []struct{ cores, usual, throttled int }{{0, 1, 1}, {2, 1, 1}, {8, 2, 1}, {32, 8, 4}, {96, 8, 4}} {
+		o := Options{Options: storage.Options{Cores: c.cores}}
+		if lower, upper := o.compactions(); lower != c.usual || upper != max(c.usual, catchUp) {
+			t.Errorf("%d cores run %d to %d compactions; want %d to %d", c.cores, lower, upper, c.usual, max(c.usual, catchUp))
+		}
+		o.Throttled = func() bool { return true }
+		if lower, upper := o.compactions(); lower != c.throttled || upper != c.throttled {
+			t.Errorf("%d cores run %d to %d compactions while requests are slow; want %d", c.cores, lower, upper, c.throttled)
+		}
 	}
 }

@@ -36,6 +36,14 @@ func newSplitter(o Options, library *pebble.Options) *splitter {
 	library.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, s.tableEnd(first), nil
 	}
+	library.CompactionConcurrencyRange = func() (lower, upper int) {
+		lower, upper = o.compactions()
+		if s.pieces.Load() > pieceFreeShare {
+			// The store is larger than the free space, and each compaction may need the space of a piece.
+			return min(lower, pieceFreeShare/2), min(upper, pieceFreeShare)
+		}
+		return lower, upper
+	}
 	return s
 }
 

@@ -25,7 +25,9 @@
 //
 // # Decisions
 //
-//   - The table is a B-tree. A hash table would need sorting for each scan, and expiry scans all the time.
+//   - The table consists of B-trees. A hash table would need sorting for each scan, and expiry scans all the time.
+//   - Each B-tree has a range of keys, a stripe, with its own lock. Inserts take a tenth of the CPU time of a write, so under one lock
+//     they would limit a node to ten cores. A log for each shard would need more syncs, and another format.
 //   - The log uses the page cache and fdatasync. Direct IO saves 3 % of the CPU time of a write, and not all file systems have it.
 //   - A start replays into an ordinary batch of pebble. An ingest reads the tables that it overlaps, which may be damaged.
 package writeback

@@ -76,10 +76,12 @@ func newStore(t *testing.T) *store {
 	return &store{t: t, disk: disk, fs: disk.FS()}
 }
 
-func (s *store) writeBack(writes iter.Seq[core.Write]) error {
+func (s *store) writeBack(pieces ...iter.Seq[core.Write]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.engine = s.engine.with(slices.Collect(writes)...)
+	for _, writes := range pieces {
+		s.engine = s.engine.with(slices.Collect(writes)...)
+	}
 	return nil
 }
 
@@ -161,7 +163,8 @@ func (s *store) open(changes ...func(*Options)) openLog {
 	must(s.t, err)
 	o := Options{
 		Disk: disk, Folder: folder, Marks: marks, First: first, SegmentBytes: segmentBytes,
-		Prepare: func() error { return nil }, WriteBack: s.writeBack,
+		Prepare: func() error { return nil }, Pieces: 4,
+		WriteBack: func(pieces []iter.Seq[core.Write]) error { return s.writeBack(pieces...) },
 	}
 	for _, change := range changes {
 		change(&o)
@@ -180,9 +183,9 @@ func (s *store) openBlocked() (l openLog, release func()) {
 	s.t.Helper()
 	released := make(chan struct{})
 	l = s.open(func(o *Options) {
-		o.WriteBack = func(writes iter.Seq[core.Write]) error {
+		o.WriteBack = func(pieces []iter.Seq[core.Write]) error {
 			<-released
-			return s.writeBack(writes)
+			return s.writeBack(pieces...)
 		}
 	})
 	release = sync.OnceFunc(func() { close(released) })

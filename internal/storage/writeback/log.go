@@ -16,7 +16,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
-// Options configure a Log. All but ContinuedBytes are required.
+const (
+	// minPieceShare is the part of a segment below which a piece of a write-back is not worth a file of its own.
+	minPieceShare = 64
+	// usualStripes is more than the number of stripes that most batches write to.
+	usualStripes = 128
+)
+
+// Options configure a Log. All but ContinuedBytes and Pieces are required.
 type Options struct {
 	Disk   *vfs.FailStop
 	Folder string
@@ -29,8 +36,11 @@ type Options struct {
 	ContinuedBytes int
 	// Prepare is called before the log creates its first file. It must make all earlier commits of the engine durable.
 	Prepare func() error
-	// WriteBack makes sorted writes durable in the engine, in one atomic step. There is at least one.
-	WriteBack func(writes iter.Seq[core.Write]) error
+	// WriteBack makes sorted writes durable in the engine, in one atomic step. They come in consecutive pieces, which it may read
+	// concurrently. Each piece has a write.
+	WriteBack func(pieces []iter.Seq[core.Write]) error
+	// Pieces limits the number of these pieces. 0 means one.
+	Pieces int
 }
 
 // Log is the log of an open engine. It is safe for concurrent use.
@@ -110,42 +120,53 @@ func (l *Log) Commit(batch []core.Write, d core.Durability, done func(error)) {
 	if int64(size) > logframe.MaxFrameBytes {
 		l.check(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", size, int64(logframe.MaxFrameBytes)))
 	}
-	l.mu.Lock()
-	if !l.begun.Swap(true) {
-		d = core.Sync // so that it completes after Prepare, and so after the earlier commits
+	unsorted := make([]*stripe, 0, usualStripes)
+	unsorted, later, err := l.enter(batch, size, d, done, unsorted)
+	for _, s := range unsorted {
+		s.sort()
 	}
-	var err error
-	if len(batch) > 0 {
-		err = l.append(batch, size)
-	} else {
-		err = l.failed()
-	}
-	later := l.flusher.Complete(d, err, done)
-	l.mu.Unlock()
 	if !later {
 		done(err)
 	}
 }
 
+// enter is the part of a commit that needs l.mu. It appends the stripes that the caller must sort to unsorted. later is the result of
+// Flusher.Complete.
+func (l *Log) enter(batch []core.Write, size int, d core.Durability, done func(error), unsorted []*stripe) (_ []*stripe, later bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.begun.Swap(true) {
+		d = core.Sync // so that it completes after Prepare, and so after the earlier commits
+	}
+	if len(batch) > 0 {
+		unsorted, err = l.append(batch, size, unsorted)
+	} else {
+		err = l.failed()
+	}
+	return unsorted, l.flusher.Complete(d, err, done), err
+}
+
 // append adds a batch to the log and the table. The caller holds l.mu.
-func (l *Log) append(batch []core.Write, size int) error {
+func (l *Log) append(batch []core.Write, size int, unsorted []*stripe) ([]*stripe, error) {
 	if err := l.flusher.WaitForSpace(size, l.makeSpace); err != nil {
-		return err
+		return nil, err
 	}
 	beginnings := 0 // bytes of continued values that the segment lacked
 	for i := range batch {
 		w := &batch[i]
-		previous := l.active.add(w)
 		logged := logframe.Write{Record: logframe.Record{Key: unsafe.String(unsafe.SliceData(w.Key), len(w.Key))}, Value: w.Value}
 		switch {
 		case w.Delete:
 			logged.Kind, logged.Value = logframe.KindDelete, nil
-		case w.Kept > 0 && w.Kept == len(previous) && &w.Value[0] == &previous[0]:
+		case w.Kept > 0 && continues(w, l.active.valueOf(w.Key)):
 			logged.Kind, logged.Value = logframe.KindAppend, w.Value[w.Kept:]
 		default:
 			beginnings += w.Kept
 		}
 		l.frame = append(l.frame, logged)
+		if s := l.active.add(w); s != nil {
+			unsorted = append(unsorted, s)
+		}
 	}
 	g := &l.flusher.Add(size + beginnings).Content
 	g.Append(l.frame)
@@ -153,7 +174,12 @@ func (l *Log) append(batch []core.Write, size int) error {
 	l.count(size, beginnings)
 	clear(l.frame)
 	l.frame = l.frame[:0]
-	return nil
+	return unsorted, nil
+}
+
+// continues reports whether the bytes that a write keeps are the previous value of its key.
+func continues(w *core.Write, previous []byte) bool {
+	return w.Kept == len(previous) && &w.Value[0] == &previous[0]
 }
 
 // count adds a batch to the size of the active segment.
@@ -192,7 +218,7 @@ func (l *Log) written(g *groupcommit.Group[logframe.Group]) {
 func (l *Log) writeBack(s *segment) {
 	defer close(s.retired)
 	if l.failed() == nil {
-		l.check(l.o.WriteBack(s.all))
+		l.check(l.o.WriteBack(s.split(l.o.Pieces, l.o.SegmentBytes/minPieceShare)))
 	}
 	l.check(l.folder().save(state{first: s.end.Segment + 1, salt: l.salt})) // the disk drops it after a failure
 	l.mu.Lock()
@@ -255,13 +281,16 @@ func (l *Log) nextToSettle(from, to []byte) (s *segment, isLast bool) {
 // Get returns the value of a key, or nil if the key is deleted. If found is false, the engine has the latest write of the key.
 func (l *Log) Get(key []byte) (value []byte, found bool) {
 	wanted := entryOf(key)
+
+	// An earlier Get may have seen the first writes of a commit. The lock waits until that commit has queued the others too.
 	l.mu.RLock()
-	defer l.mu.RUnlock()
-	e, found := l.active.tree.Get(wanted)
-	if !found {
-		e, found = l.sealed.tree.Get(wanted)
+	newer, older := l.active.stripeOf(wanted), l.sealed.stripeOf(wanted)
+	l.mu.RUnlock()
+
+	if value, found = newer.get(wanted); found {
+		return value, true
 	}
-	return e.value, found
+	return older.get(wanted)
 }
 
 // Range returns the sorted writes that a scan must merge with a snapshot of the engine. snapshot must take that snapshot, and must

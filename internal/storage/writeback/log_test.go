@@ -108,7 +108,7 @@ func TestCommitWaitsWhileBothSegmentsAreFull(t *testing.T) {
 func TestFailedWriteBackKeepsItsSegment(t *testing.T) {
 	s := newStore(t)
 	l := s.open(func(o *Options) {
-		o.WriteBack = func(iter.Seq[core.Write]) error { return faultfs.ErrInjected }
+		o.WriteBack = func([]iter.Seq[core.Write]) error { return faultfs.ErrInjected }
 	})
 	l.commit(core.Sync, put("a", "1"))
 	for _, err := range []error{l.Settle(nil, nil), l.tryCommit(core.NoSync, put("b", "2"))} {

@@ -37,10 +37,9 @@ func (s *foundSegment) addTo(t table) {
 		for _, r := range s.frames[i].Records {
 			w := core.Write{Key: []byte(r.Key), Value: slices.Clip(s.content[r.Off:][:r.Size]), Delete: r.Kind == logframe.KindDelete}
 			if r.Kind == logframe.KindAppend {
-				previous, _ := t.tree.Get(entryOf(w.Key))
-				w.Value = append(previous.value, w.Value...)
+				w.Value = append(t.valueOf(w.Key), w.Value...)
 			}
-			t.add(&w)
+			t.add(&w).sort() // at once, so that replaced writes take no memory
 		}
 	}
 }

@@ -3,8 +3,7 @@ package writeback
 import (
 	"bytes"
 	"encoding/binary"
-
-	"github.com/tidwall/btree"
+	"iter"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -48,15 +47,17 @@ func (e entry) write() core.Write {
 // isBefore reports whether the key is before the end of a range. A nil to is the end of the store.
 func (e entry) isBefore(to []byte) bool { return to == nil || bytes.Compare(e.key, to) < 0 }
 
-// table has the latest write of some keys, in the order of the keys.
-type table struct{ tree *btree.BTreeG[entry] }
+func (e entry) size() int { return len(e.key) + len(e.value) }
 
-func newTable() table {
-	return table{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})}
+// table has the latest write of some keys, in the order of the keys. Any number of goroutines may read it while none calls add.
+type table struct {
+	stripes *[kinds]*[kindStripes]*stripe // nil elements have no keys
 }
 
-// add adds a write, and returns the value that it replaces in the table, or nil.
-func (t table) add(w *core.Write) (previous []byte) {
+func newTable() table { return table{new([kinds]*[kindStripes]*stripe)} }
+
+// add adds a write. If the write is the first in the queue of its stripe, add returns the stripe, which the caller should sort.
+func (t table) add(w *core.Write) (unsorted *stripe) {
 	e := entryOf(w.Key)
 	switch {
 	case w.Delete:
@@ -65,30 +66,97 @@ func (t table) add(w *core.Write) (previous []byte) {
 	default:
 		e.value = w.Value
 	}
-	e, _ = t.tree.Set(e)
-	return e.value
+	number := e.stripeNumber()
+	kind, i := number/kindStripes, number%kindStripes
+	if t.stripes[kind] == nil {
+		t.stripes[kind] = new([kindStripes]*stripe)
+	}
+	if t.stripes[kind][i] == nil {
+		t.stripes[kind][i] = newStripe()
+	}
+	if s := t.stripes[kind][i]; s.enqueue(e) {
+		return s
+	}
+	return nil
+}
+
+// stripeOf returns the stripe that may have the key of an entry, or nil.
+func (t table) stripeOf(e entry) *stripe {
+	number := e.stripeNumber()
+	if kind := t.stripes[number/kindStripes]; kind != nil {
+		return kind[number%kindStripes]
+	}
+	return nil
+}
+
+// valueOf returns the latest value of a key, or nil.
+func (t table) valueOf(key []byte) []byte {
+	wanted := entryOf(key)
+	value, _ := t.stripeOf(wanted).get(wanted)
+	return value
+}
+
+// sortedStripes sorts and yields the stripes with the numbers first to last.
+func (t table) sortedStripes(first, last int) iter.Seq2[int, *stripe] {
+	return func(yield func(int, *stripe) bool) {
+		for number := first; number <= last; number++ {
+			kind, i := t.stripes[number/kindStripes], number%kindStripes
+			switch {
+			case kind == nil:
+				number += kindStripes - 1 - i
+			case kind[i] != nil:
+				kind[i].sort()
+				if !yield(number, kind[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// writes yields the writes of the stripes with the numbers first to last.
+func (t table) writes(first, last int) iter.Seq[core.Write] {
+	return func(yield func(core.Write) bool) {
+		c := cursor{table: t, next: first, last: last}
+		for more := c.nextStripe(entry{}); more && yield(c.Item().write()); {
+			more = c.Next()
+		}
+	}
 }
 
 // all yields the writes.
-func (t table) all(yield func(core.Write) bool) {
-	t.tree.Scan(func(e entry) bool { return yield(e.write()) })
+func (t table) all(yield func(core.Write) bool) { t.writes(0, allStripes-1)(yield) }
+
+// split divides the writes into at most n consecutive pieces of similar size. It makes fewer pieces if they would have less than
+// minBytes on average.
+func (t table) split(n, minBytes int) (pieces []iter.Seq[core.Write]) {
+	total := 0
+	for _, s := range t.sortedStripes(0, allStripes-1) {
+		total += s.bytes
+	}
+	n = max(1, min(n, total/max(1, minBytes)))
+	first, passed := 0, 0
+	for number, s := range t.sortedStripes(0, allStripes-1) {
+		ended := len(pieces) + 1
+		if isFull := passed > 0 && passed+s.bytes/2 >= total/n*ended; isFull && ended < n {
+			pieces = append(pieces, t.writes(first, number-1))
+			first = number
+		}
+		passed += s.bytes
+	}
+	return append(pieces, t.writes(first, allStripes-1))
 }
 
 // overlaps reports whether the table has a key in [from, to).
-func (t table) overlaps(from, to []byte) (found bool) {
-	t.tree.Ascend(entryOf(from), func(e entry) bool {
-		found = e.isBefore(to)
-		return false
-	})
-	return found
+func (t table) overlaps(from, to []byte) bool {
+	c := t.cursor(to)
+	return c.Seek(entryOf(from)) && c.Item().isBefore(to)
 }
 
 // mergeRange returns the latest writes of two tables in [from, to). It ends with the first value beyond a limit, because a scan
 // with this limit needs no later one.
 func mergeRange(newer, older table, from, to []byte, limit core.Limit) (writes []core.Write) {
-	n, o := newer.tree.Iter(), older.tree.Iter()
-	defer n.Release()
-	defer o.Release()
+	n, o := newer.cursor(to), older.cursor(to)
 	budget := storage.NewBudget(limit)
 	for hasNewer, hasOlder := n.Seek(entryOf(from)), o.Seek(entryOf(from)); hasNewer || hasOlder; {
 		takeNewer := hasNewer && (!hasOlder || !less(o.Item(), n.Item()))

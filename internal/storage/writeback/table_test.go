@@ -18,9 +18,9 @@ func sameWrite(a, b core.Write) bool {
 	return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && a.Delete == b.Delete
 }
 
-// genKey returns keys that differ near the ends of entry.high and entry.low, some of them only by trailing zeros.
+// genKey returns keys that differ in their stripes or near the ends of entry.high and entry.low, some of them only by trailing zeros.
 func genKey(t *rapid.T) string {
-	prefix := strings.Repeat("k", rapid.SampledFrom([]int{1, 7, 15}).Draw(t, "prefix"))
+	prefix := strings.Repeat("k", rapid.SampledFrom([]int{0, 1, 3, 7, 15}).Draw(t, "prefix"))
 	return prefix + string(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 0xff}), 0, 2).Draw(t, "suffix"))
 }
 
