@@ -6,6 +6,9 @@ package runtime
 //
 // If again is true, batches have become durable. The caller must then call EndRound or Process again without waiting.
 func (r *Runtime) EndRound() (again bool) {
+	if r.spread() {
+		return false // the log syncs on its own goroutine too, while the caller reads on
+	}
 	if r.log == nil {
 		r.process(false)
 		return false
