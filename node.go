@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
@@ -267,14 +269,15 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n := &o.Runtime.Node
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight
 	n.MoveFrom = c.MoveFrom
-	n.Shards = cmp.Or(c.Shards, min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1))
+	n.Shards = cmp.Or(c.Shards, settings.DefaultShards(runtime.GOMAXPROCS(0), debug.SetMemoryLimit(-1)))
+	o.Storage.Cores = min(n.Shards, runtime.GOMAXPROCS(0))
 	n.Coordinator = c.coordinatorConfig()
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
 	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
 	if c.StorageEngine != memory.Name {
-		n.JournalBytes = journalBytes
+		n.JournalBytes = share.Of(journalBytes, n.Shards)
 	}
 	if engines.Ingests(o.Storage.Engine) {
 		n.SliceBytes = sliceBytes(o.Storage.WithDefaults().CacheBytes)
@@ -344,6 +347,6 @@ const (
 // journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.
 const journalBytes = 256 << 10
 
-// sliceBytes returns the size of a slice, which becomes one table. A node has about ten slices at once, or two for each shard if that
-// is more. Smaller slices would make too many tables, and larger ones would let requests for their keys wait too long.
+// sliceBytes returns the size of a slice, which becomes one table. A node has about ten slices at once.
+// Smaller slices would make too many tables, and larger ones would let requests for their keys wait too long.
 func sliceBytes(cacheBytes int64) int { return int(min(max(1<<20, cacheBytes/16), 16<<20)) }

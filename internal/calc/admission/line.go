@@ -4,11 +4,12 @@ import (
 	"math"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const (
-	// minWindow is how many requests a connection may always run in a shard. A connection with more under way is busy.
+	// minWindow is how many requests a connection may always run in each of two shards. A connection with more under way is busy.
 	minWindow = 4
 
 	// remembered is for how long a connection stays busy, and for how long an idle one keeps its line. It covers the pauses
@@ -34,22 +35,40 @@ type line[R Request] struct {
 	of      core.Connection
 	waiting []R // oldest first
 	running int
+	shards  int // in which the connection had running requests at the latest look; at least share.BaseShards
 
 	hasEnded  bool // one of its requests has ended
 	busyUntil time.Duration
 	movedAt   time.Duration // when the latest request has begun or ended
 
-	window int           // limits running while quiet connections are present; at least minWindow
+	window int           // limits the weight of running while quiet connections are present; at least minWindow
 	base   time.Duration // the mean time of a request with minWindow; 0: not known
 	ended  int           // requests of the present round
 	took   time.Duration // the sum of their times
+}
+
+// weight returns how much some requests of the line count against its window. A connection that uses many shards runs fewer requests
+// in each, because they all compete for the same log, peers and cores.
+func (n *line[R]) weight(requests int) int { return requests * n.shards / share.BaseShards }
+
+// allowed returns how many requests the window lets run. One always may, because no other shard would wake this one.
+func (n *line[R]) allowed() int { return max(1, share.Of(n.window, n.shards)) }
+
+// stretch adapts a time that was chosen for minWindow to a connection that runs more, because it has a request in each of many shards.
+func (n *line[R]) stretch(d time.Duration) time.Duration {
+	return d * time.Duration(max(minWindow, n.weight(1))) / minWindow
+}
+
+// fillsWindow reports whether the window, and nothing else, has decided how many requests run.
+func (n *line[R]) fillsWindow() bool {
+	return n.running <= n.allowed() && n.running+len(n.waiting) > n.allowed()
 }
 
 // began records a request that has begun, and returns its kind of traffic.
 func (n *line[R]) began(now time.Duration) core.Traffic {
 	n.running++
 	n.movedAt = now
-	if n.running+len(n.waiting) > minWindow {
+	if n.weight(n.running+len(n.waiting)) > minWindow {
 		n.busyUntil = now + remembered
 	}
 	return n.traffic(now)
@@ -65,12 +84,12 @@ func (n *line[R]) traffic(now time.Duration) core.Traffic {
 }
 
 // isFull reports whether the window has no space. Requests without a connection are unrelated, so they have no window.
-func (n *line[R]) isFull() bool { return n.running >= n.window && n.of != 0 }
+func (n *line[R]) isFull() bool { return n.running >= n.allowed() && n.of != 0 }
 
 // widensAt returns when a full window must let the first waiting request begin.
 func (n *line[R]) widensAt() time.Duration {
 	// The running requests wait for a disk or a distant or failed peer. Further ones would not compete with them for the CPU.
-	stalled := n.movedAt + stalledAfter
+	stalled := n.movedAt + n.stretch(stalledAfter)
 
 	// The connection needs the throughput of larger batches. A window must never be the reason for a refusal.
 	arrived, beginBy, _ := n.waiting[0].Times()
@@ -82,7 +101,7 @@ func (n *line[R]) widensAt() time.Duration {
 func (n *line[R]) adapt(took time.Duration) {
 	n.ended++
 	n.took += took
-	if n.ended < max(minRound, n.window) {
+	if n.ended < max(minRound, n.allowed()) {
 		return
 	}
 	mean := n.took / time.Duration(n.ended)
@@ -102,7 +121,7 @@ func (n *line[R]) adapt(took time.Duration) {
 	}
 
 	// The wait for a disk may double, because a write that just misses a sync waits for two, however small the window is.
-	allowed := allowedSlowdown*float64(n.base) + float64(max(0, n.base-cpuTime))
-	wanted := int(math.Round(float64(n.window) * allowed / float64(max(1, mean))))
+	longest := allowedSlowdown*float64(n.base) + float64(max(0, n.base-n.stretch(cpuTime)))
+	wanted := int(math.Round(float64(n.window) * longest / float64(max(1, mean))))
 	n.window = max(minWindow, n.window/2, min(wanted, 2*n.window))
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -24,6 +25,10 @@ const (
 	// IdleRunning is the limit with which an idle shard meets a burst. Busy peers answer so many requests
 	// well within their timeout.
 	IdleRunning = 128
+
+	// fullShards is the number of shards that may use their whole limits at once. If more are busy, each runs a part of its limit.
+	// Otherwise a burst that is harmless with four shards would exceed the timeouts of peers with 64.
+	fullShards = 4
 
 	// MaxWaiting limits the requests that wait. The servers limit their bytes.
 	MaxWaiting = 16384
@@ -58,7 +63,7 @@ type Request interface {
 // Use NewRequestLimiter.
 type RequestLimiter[R Request] struct {
 	minRunning, maxRunning int // the range of limit
-	limit                  int // of running requests
+	limit                  int // of load
 	running                int
 
 	turns        turns[R]
@@ -77,11 +82,34 @@ type RequestLimiter[R Request] struct {
 }
 
 // NewRequestLimiter returns the limiter of an idle shard. Its limit stays within the given range, and maxRunning wins if it is lower.
-func NewRequestLimiter[R Request](minRunning, maxRunning int) *RequestLimiter[R] {
+func NewRequestLimiter[R Request](minRunning, maxRunning int, node share.Requests) *RequestLimiter[R] {
 	return &RequestLimiter[R]{
 		minRunning: minRunning, maxRunning: maxRunning, limit: min(IdleRunning, maxRunning),
-		turns: turns[R]{lines: map[core.Connection]*line[R]{}, widensAt: core.Never},
+		turns: turns[R]{lines: map[core.Connection]*line[R]{}, widensAt: core.Never, node: node},
 	}
+}
+
+// load returns what counts against the limit: the shard's running requests, or more while many other shards are busy too. It is 0
+// without running requests, so a full shard always has one whose end lets it look again.
+func (l *RequestLimiter[R]) load() int {
+	return max(l.running, min(l.mostLoad(l.running), l.turns.node.AddRunning(0)/fullShards))
+}
+
+// mostLoad returns the load of some requests if all shards run as many.
+func (l *RequestLimiter[R]) mostLoad(requests int) int {
+	return max(requests, requests*l.turns.node.Shards/fullShards)
+}
+
+// peakLoad returns the peak in the unit of the limit.
+func (l *RequestLimiter[R]) peakLoad() int {
+	if l.turns.node.AddRunning(0) < fullShards*l.running {
+		return l.peak // this shard does most of the node's work
+	}
+	return l.mostLoad(l.peak)
+}
+
+func (l *RequestLimiter[R]) isFull() bool {
+	return l.mostLoad(l.running) >= l.limit && l.load() >= l.limit // the first check saves reading the node's counter
 }
 
 // UseWindows says whether each connection may only run the requests that fit into its window.
@@ -90,7 +118,7 @@ func (l *RequestLimiter[R]) UseWindows(yes bool) { l.turns.useWindows = yes }
 // MayBegin reports whether a new request of a connection may begin without waiting.
 func (l *RequestLimiter[R]) MayBegin(now time.Duration, from core.Connection) bool {
 	l.measure(now)
-	return l.running < l.limit && l.turns.isFirst(from)
+	return !l.isFull() && l.turns.isFirst(from)
 }
 
 // Add lets a new request wait and returns CodeOK, or returns the code with which the caller must refuse it.
@@ -126,7 +154,7 @@ func (l *RequestLimiter[R]) Next(now time.Duration) (r R, code core.Code, ok boo
 		return r, 0, false
 	}
 	l.measure(now)
-	if l.running >= l.limit {
+	if l.isFull() {
 		return r, 0, false
 	}
 	if r, ok = l.turns.next(now); !ok {
@@ -176,7 +204,8 @@ func (l *RequestLimiter[R]) AllWaiting() (all []R) {
 // Began records a request of a connection that has begun. It returns whether the connection is quiet or busy.
 func (l *RequestLimiter[R]) Began(now time.Duration, from core.Connection) core.Traffic {
 	l.running++
-	return l.turns.lineOf(from).began(now)
+	l.turns.node.AddRunning(1)
+	return l.turns.began(now, from)
 }
 
 // Running returns the number of requests that have begun and not finished.
@@ -186,6 +215,7 @@ func (l *RequestLimiter[R]) Running() int { return l.running }
 // With a target of 0 the request shows that requests end, but not that they are fast. It returns the same as Began.
 func (l *RequestLimiter[R]) Finished(now time.Duration, from core.Connection, took, target time.Duration) core.Traffic {
 	l.running--
+	l.turns.node.AddRunning(-1)
 	l.ended++
 	l.slowest = max(l.slowest, took)
 	switch {
@@ -204,12 +234,12 @@ func (l *RequestLimiter[R]) measure(now time.Duration) {
 	if since < interval {
 		return
 	}
-	stuck := l.ended == 0 && l.running >= 2*MinRunning
+	stuck := l.ended == 0 && l.load() >= 2*MinRunning
 	left := max(0, fadeShare-int(since/interval))
 	l.peak = max(l.peak*left/fadeShare, int(int64(l.ended)*int64(interval)/int64(since)))
 	l.measuredAt, l.ended, l.slowest, l.lastSlowest = now, 0, 0, l.slowest
 	l.adjust(now, stuck)
-	l.limit = min(l.limit, max(IdleRunning, l.peak, 2*l.running), l.maxRunning)
+	l.limit = min(l.limit, max(IdleRunning, l.peakLoad(), 2*l.load()), l.maxRunning)
 	l.busiest = l.turns.busiest()
 	l.turns.forgetIdle(now)
 }
@@ -223,7 +253,7 @@ func (l *RequestLimiter[R]) adjust(now time.Duration, stuck bool) {
 		return // too few to decide
 	}
 	if stuck || ended >= minEnded && 4*l.fast < ended {
-		l.limit = max(l.minRunning, min(l.limit, l.running)/2)
+		l.limit = max(l.minRunning, min(l.limit, l.load())/2)
 	} else {
 		l.limit += l.limit / 4
 	}

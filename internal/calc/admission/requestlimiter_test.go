@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -16,7 +17,7 @@ type shard struct {
 }
 
 func newShard(limit int) *shard {
-	s := &shard{RequestLimiter: NewRequestLimiter[*core.Request](MinRunning, 10_000), now: time.Second}
+	s := &shard{RequestLimiter: NewRequestLimiter[*core.Request](MinRunning, 10_000, share.Requests{}), now: time.Second}
 	s.measure(s.now)
 	s.limit = limit
 	return s

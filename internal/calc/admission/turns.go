@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -14,6 +15,7 @@ type turns[R Request] struct {
 	lines   map[core.Connection]*line[R]
 	order   []*line[R] // the lines with waiting requests; it is the first one's turn
 	waiting int        // requests in all lines
+	node    share.Requests
 
 	useWindows bool
 	widensAt   time.Duration // no full window widens before this time
@@ -24,7 +26,7 @@ type turns[R Request] struct {
 func (t *turns[R]) lineOf(c core.Connection) *line[R] {
 	n := t.lines[c]
 	if n == nil {
-		n = &line[R]{of: c, window: minWindow}
+		n = &line[R]{of: c, window: minWindow, shards: share.BaseShards}
 		t.lines[c] = n
 	}
 	return n
@@ -35,7 +37,14 @@ func (t *turns[R]) isOpen(n *line[R]) bool { return !t.useWindows || !n.isFull()
 
 // isFirst reports whether it would be the turn of a new request.
 func (t *turns[R]) isFirst(c core.Connection) bool {
-	return !slices.ContainsFunc(t.order, t.isOpen) && t.isOpen(t.lineOf(c))
+	if slices.ContainsFunc(t.order, t.isOpen) {
+		return false
+	}
+	n := t.lineOf(c)
+	if t.useWindows {
+		n.shards = max(n.shards, t.node.AddShards(uint64(c), 0)) // a batch reaches further shards while its first requests run
+	}
+	return t.isOpen(n)
 }
 
 // add lets a request wait.
@@ -58,7 +67,7 @@ func (t *turns[R]) next(now time.Duration) (r R, ok bool) {
 		case t.isOpen(n):
 			return t.take(i), true
 		case n.widensAt() <= now:
-			n.window = 2 * n.running
+			n.window = n.weight(2 * n.running)
 			return t.take(i), true
 		}
 		t.widensAt = min(t.widensAt, n.widensAt())
@@ -83,14 +92,26 @@ func (t *turns[R]) take(place int) R {
 	return r
 }
 
+// began records a request that has begun, and returns its kind of traffic.
+func (t *turns[R]) began(now time.Duration, c core.Connection) core.Traffic {
+	n, entered := t.lineOf(c), 0
+	if n.running == 0 {
+		entered = 1
+	}
+	n.shards = t.node.AddShards(uint64(c), entered)
+	return n.began(now)
+}
+
 // finished records a request that has ended, and returns its kind of traffic.
 func (t *turns[R]) finished(now time.Duration, c core.Connection, took time.Duration) core.Traffic {
 	n := t.lineOf(c)
-	fillsWindow := n.running <= n.window && n.running+len(n.waiting) > n.window
-	if t.useWindows && fillsWindow { // otherwise the time says nothing about this window
+	if t.useWindows && n.fillsWindow() { // otherwise the time says nothing about this window
 		n.adapt(took)
 	}
 	n.running--
+	if n.running == 0 {
+		t.node.AddShards(uint64(c), -1)
+	}
 	n.movedAt = now
 	n.hasEnded = true
 	return n.traffic(now)

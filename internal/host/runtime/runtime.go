@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -91,6 +92,7 @@ type Runtime struct {
 	clock     *clock
 	shards    []*loop
 	control   *loop
+	reports   peerReports
 	refused   refused
 	meter     meter
 	reads     *prefetcher
@@ -138,6 +140,7 @@ func New(o Options) (*Runtime, error) {
 			control.MeasuredSpace(r.clock.now(), report)
 		}
 	}
+	o.Node.Totals = share.NewTotals(o.Node.Shards, func() share.Counter { return new(atomic.Int64) })
 	r.view.Store(&core.View{Self: o.Node.Self})
 	for i := range o.Node.Shards {
 		store := &shardStore{prefetcher: r.reads}
@@ -240,13 +243,10 @@ func (r *Runtime) announceStatus() {
 // slices of out.
 func (r *Runtime) report(out *core.Out) {
 	if len(out.Reports) > 0 {
-		reports := slices.Clone(out.Reports)
-		in := func(now core.Now, out *core.Out) { r.machine.Report(now, reports, out) }
-		if slices.ContainsFunc(reports, isUrgent) {
-			r.control.do(in)
-		} else {
-			r.control.queue.addCall(in) // not urgent: Control processes it the next time it wakes
-		}
+		r.reports.add(out.Reports, func() {
+			r.control.queue.addCall(func(now core.Now, out *core.Out) { r.machine.Report(now, r.reports.take(), out) })
+		})
+		r.control.wakeIf(slices.ContainsFunc(out.Reports, isUrgent)) // otherwise Control takes them the next time it wakes
 	}
 	for i := range out.Shards {
 		one := out.Shards[i]

@@ -109,7 +109,7 @@ func requests() []Setting {
 			"time after which an idle HTTP connection is closed, %s; set it higher than in your load balancers"),
 		setting("StopDelay", "stop-delay", DefaultStopDelay, between(0, 5*time.Minute),
 			"time for which a stopping node still answers clients, %s; 0 means "+format(DefaultStopDelay)+"; load balancers must notice the stop in this time"),
-		setting("Shards", "shards", 0, orZero("one for each core, at least 2", between(1, core.MaxShards-1)),
+		setting("Shards", "shards", 0, orZero("one per core, at most one per 256 MiB of memory, from 2 to 32", between(1, core.MaxShards-1)),
 			"number of event loops for the partitions, %s"),
 		setting("Users", "users", "", nil,
 			"file with the users who may use the cluster, and their rights; if empty, everybody may do everything"),

@@ -148,7 +148,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 		o.Tracer = p.tracer
 	}
 	o.Connect = func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
-		p.pollers = newPollers(h.EndRound)
+		p.pollers = newPollers(o.Node.Shards, h.EndRound)
 		peers, err := s.newPeers(h, mono, p.pollers)
 		p.Peers = peers
 		return peers, err

@@ -23,6 +23,7 @@ const (
 
 func pollersFor(cores int) int { return max(1, cores/coresPerPoller) }
 
-func newPollers(endRound func() (again bool)) *poll.Group {
-	return poll.NewGroup(pollersFor(runtime.GOMAXPROCS(0)), poll.Limits{Round: longestRound, Call: pollerPatience}, endRound)
+// newPollers returns the pollers of a node. It ignores cores without a shard, whose pollers would only make batches smaller.
+func newPollers(shards int, endRound func() (again bool)) *poll.Group {
+	return poll.NewGroup(pollersFor(min(shards, runtime.GOMAXPROCS(0))), poll.Limits{Round: longestRound, Call: pollerPatience}, endRound)
 }

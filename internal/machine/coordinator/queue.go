@@ -12,7 +12,7 @@ import (
 // newLimiter returns the limiter for the requests of this node's clients. Forwarded writes neither wait nor count, because the
 // limiter of their sender has admitted them. If they counted, they could keep this node's clients waiting for ever.
 func newLimiter(c Config) *admission.RequestLimiter[*core.Request] {
-	return admission.NewRequestLimiter[*core.Request](admission.MinRunning, cmp.Or(c.MaxRunning, maxRequests))
+	return admission.NewRequestLimiter[*core.Request](admission.MinRunning, cmp.Or(c.MaxRunning, maxRequests), c.Running)
 }
 
 // queue has requests of clients that wait for something else than the limiter, in the order of their arrival. Nothing of

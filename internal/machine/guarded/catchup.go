@@ -166,7 +166,7 @@ func (c *catchUp) endPass(now core.Now) {
 	case c.stage == repairing:
 		c.planPass(now, checking, 0)
 	default:
-		c.planPass(now, counting, max(c.m.config.CompareInterval, idlePause(c.bytes)))
+		c.planPass(now, counting, max(c.m.config.CompareInterval, c.m.idlePause(c.bytes)))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -33,6 +34,8 @@ type Config struct {
 	JournalBytes, SmallTreeKeys int
 	// MaxRunning limits the requests of clients that run at a time, so that tests can make them wait. 0 means the default.
 	MaxRunning int
+	// Running counts the requests of all shards. It is optional.
+	Running share.Requests
 	// Served gets the traffic of the requests that end. It may be nil.
 	Served *core.Served
 }
@@ -109,7 +112,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
 		promises: map[ring.Partition]core.Ballot{},
-		records:  newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
+		records:  newRecords(store, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
 	m.indexer.m, m.due.m = m, m

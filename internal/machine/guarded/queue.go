@@ -18,7 +18,7 @@ const fastShare = 3
 // newLimiter returns a limiter that never goes below the limit of an idle shard, because even an idle cluster may need long for
 // the two syncs of a write.
 func newLimiter(c Config) *admission.RequestLimiter[*request] {
-	return admission.NewRequestLimiter[*request](admission.IdleRunning, cmp.Or(c.MaxRunning, maxRequests))
+	return admission.NewRequestLimiter[*request](admission.IdleRunning, cmp.Or(c.MaxRunning, maxRequests), c.Running)
 }
 
 // admit begins a new request, lets it wait or refuses it.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -120,6 +121,8 @@ const (
 	// recentBytes limits the durable writes that a shard keeps in memory. A round reads its record for each question, and the
 	// next round of a lock or counter follows soon.
 	recentBytes = 2 << 20
+	// With many shards, each keeps a part of that, but at least minRecentBytes.
+	minRecentBytes = 256 << 10
 	// writeOverhead is the memory that a write needs there beside its key and value.
 	writeOverhead = 128
 )
@@ -132,6 +135,7 @@ type records struct {
 	recent  map[string]recentWrite // by store key
 	order   []recentKey            // in the order of their batches
 	bytes   int                    // of the writes in order
+	limit   int                    // of bytes, for durable writes
 	tenures map[ring.Partition]tenure
 	damaged [][]byte // store keys of records that the disk has lost
 }
@@ -147,8 +151,9 @@ type recentKey struct {
 	bytes int
 }
 
-func newRecords(base core.Store) records {
-	return records{base: base, batch: 1, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
+func newRecords(base core.Store, shards int) records {
+	limit := max(minRecentBytes, share.Of(recentBytes, shards))
+	return records{base: base, batch: 1, limit: limit, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
 }
 
 // get returns the value of a store key or nil, and the batch that makes this durable or 0. ok is false if the record is
@@ -205,7 +210,7 @@ func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out)
 func (s *records) durable(n uint64) {
 	invariant.Check(n < s.batch, "a batch ends before it becomes durable")
 	s.synced = n
-	s.evict(recentBytes)
+	s.evict(s.limit)
 }
 
 // pending returns the latest batch with a write, or 0 if that is durable.

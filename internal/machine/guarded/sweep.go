@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -109,7 +110,7 @@ func (s *sweeper) tick(now core.Now, out *core.Out) {
 	}
 	s.endStep(now, bytes)
 	if found*16 < read {
-		s.next = now.Mono + idlePause(bytes)
+		s.next = now.Mono + s.m.idlePause(bytes)
 	}
 	if s.done >= s.partitions() {
 		s.restart(now.Mono + sweepPause)
@@ -145,7 +146,10 @@ func (s *sweeper) partitionAfter(done int) ring.Partition {
 }
 
 // idlePause returns the pause after background work that has read so many bytes, and has found little to do.
-func idlePause(bytes int) time.Duration { return time.Duration(bytes) * (time.Second / idleRate) }
+func (m *Machine) idlePause(bytes int) time.Duration {
+	rate := share.Of(idleRate, m.config.Shards)
+	return time.Duration(bytes) * (time.Second / time.Duration(rate))
+}
 
 // restart plans a pass that starts at a time.
 func (s *sweeper) restart(at time.Duration) { s.position, s.done, s.next = position{}, 0, at }

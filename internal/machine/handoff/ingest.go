@@ -20,6 +20,9 @@ type sliceHolder interface {
 	endTurn(now core.Now, out *core.Out)
 }
 
+// pullShare returns a pull's part of some memory. Each shard has a pull, so with more than nodePulls shards the parts get smaller.
+func (c *Config) pullShare(bytes int) int { return bytes * nodePulls / max(nodePulls, c.Shards) }
+
 // ingestBytes returns the size from which records are ingested.
 func (c *Config) ingestBytes() int {
 	if c.SliceBytes == 0 {

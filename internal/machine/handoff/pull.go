@@ -64,7 +64,7 @@ const (
 )
 
 // mostPulls returns how many partitions this shard pulls at once while nothing times out.
-func (q *puller) mostPulls() int { return min(max(2, nodePulls/q.config.Shards), maxPulls) }
+func (q *puller) mostPulls() int { return min(max(1, nodePulls/q.config.Shards), maxPulls) }
 
 // allowed returns the pulls that may run now. The others wait.
 func (q *puller) allowed() []*pull { return q.pulls[:min(len(q.pulls), q.limit)] }

@@ -67,7 +67,7 @@ func (s server) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *
 		chunk.Done = true
 		return chunk, 0
 	}
-	left := core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, s.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
+	left := core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: max(chunkBytes, min(s.pool.BytesIn(chunkRateTime), s.config.pullShare(maxChunkBytes)))}
 	for range 1 << maxEqual {
 		limit := left
 		if !m.Until.IsZero() { // most of a larger read may be behind it

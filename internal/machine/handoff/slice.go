@@ -61,7 +61,7 @@ func (p *pull) addToSlice(m *core.PullReply, deadline time.Duration) {
 func (p *pull) mayGrow(now core.Now) bool {
 	s := p.slice
 	unfinished := p.stage == replicas && !s.done && len(s.copies) > 0
-	return unfinished && s.bytes < p.config.SliceBytes && now.Mono < s.expires-sliceMargin
+	return unfinished && s.bytes < p.config.pullShare(p.config.SliceBytes) && now.Mono < s.expires-sliceMargin
 }
 
 // storeSlice stores the slice of a pull at once, or leaves it to Ingest if it is large enough.

@@ -162,3 +162,13 @@ func unless(good bool, format string, args ...any) string {
 	}
 	return fmt.Sprintf(format, args...)
 }
+
+func TestSlicesOfAllShardsFitTheNode(t *testing.T) {
+	for shards := 1; shards <= 96; shards++ {
+		c := Config{Self: "a", Shards: shards, SliceBytes: 4 << 20}
+		pulls := shards * New(c, nil, new(admission.SlotPool)).puller.mostPulls()
+		if bytes, limit := pulls*c.pullShare(c.SliceBytes), nodePulls*c.SliceBytes; bytes > limit || bytes < limit/2 {
+			t.Errorf("%d shards have %d slices with %d bytes; want %d to %d bytes", shards, pulls, bytes, limit/2, limit)
+		}
+	}
+}

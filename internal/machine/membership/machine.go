@@ -211,7 +211,7 @@ func (m *Machine) Report(now core.Now, reports []core.PeerReport, out *core.Out)
 func (m *Machine) Shard(now core.Now, r core.ShardReport, out *core.Out) {
 	m.gossip.DetectStall(now)
 	if r.Shard >= 0 && r.Shard < len(m.planner.Reports) {
-		m.planner.Reports[r.Shard] = r
+		m.planner.SetReport(r)
 		if r.NeedsFormat > m.topology.Agreed() {
 			m.upkeep.RequestWaits()
 			m.gossip.AskFormats(now, out)

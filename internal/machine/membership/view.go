@@ -114,18 +114,10 @@ func (m *Machine) Status() core.ClusterStatus {
 		s.Quorums = ring.Quorums{R: newest.ReadQuorum(m.cfg.R), W: newest.WriteQuorum(m.cfg.W)}
 		s.UnderReplicated = newest.OwnerCount() < newest.Replicas()
 	}
-	for _, r := range m.planner.Reports {
-		s.Pulls += r.Pulls
-		s.Copying += r.Copying
-		s.Moved += r.Moved
-		s.PullsLeft += r.PullsLeft
-		s.UnownedPartitions += r.UnownedPartitions
-		s.Alarms = s.Alarms.Plus(r.Alarms)
-		s.Trees = s.Trees.Plus(r.Trees)
-		s.Hints = s.Hints.Plus(r.Hints)
-		s.Repairs = s.Repairs.Plus(r.Repairs)
-		s.Removal = s.Removal.Plus(r.Removal)
-	}
+	sum := m.planner.Sum()
+	s.Pulls, s.PullsLeft, s.Copying, s.Moved = sum.Pulls, sum.PullsLeft, sum.Copying, sum.Moved
+	s.UnownedPartitions, s.Alarms = sum.UnownedPartitions, sum.Alarms
+	s.Trees, s.Hints, s.Repairs, s.Removal = sum.Trees, sum.Hints, sum.Repairs, sum.Removal
 	s.WaitsFor = m.waitReason()
 	if s.WaitsFor == "" && m.drain.durable != 0 {
 		s.Draining, s.WaitsFor = true, "the removal of datacentre "+s.Decisions.Home+", which is leaving and refuses clients"

@@ -179,6 +179,9 @@ func (b *background) divide(now time.Duration) {
 	shards := len(b.loads) - 1
 	rate := b.limiter.BytesPerSecond()
 	budget := core.Budget{Shards: shards, Slots: max(b.limiter.Slots(), shards), RemoteBytes: b.limiter.RemoteBytesPerSlot(), EngineBytes: rate / 2}
+	if budget.Slots > b.limits.MaxSlots {
+		budget.RemoteBytes = max(1, budget.RemoteBytes*int64(b.limits.MaxSlots)/int64(budget.Slots))
+	}
 	if b.loads[shards].Held > 0 {
 		rate -= budget.EngineBytes
 	}

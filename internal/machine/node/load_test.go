@@ -291,3 +291,10 @@ func TestBudgetFollowsTheClients(t *testing.T) {
 		}
 	}
 }
+
+func TestMoreShardsMakePeersWriteNoFaster(t *testing.T) {
+	_, v := newServingControl(t, func(o *node.Options) { o.Shards = 64 })
+	if rate := v.Budget.RemoteBytes * int64(v.Budget.Slots); rate > admission.UsualRate || rate < admission.UsualRate*9/10 {
+		t.Errorf("all slots may send %d bytes a second; want %d", rate, admission.UsualRate)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -28,6 +29,9 @@ type Options struct {
 	Weight     uint32
 	Seed       uint64 // of all random numbers
 	Shards     int    // at least 1 and at most core.MaxShards−1; Control has the last number
+
+	// Totals must be the same for all shards, and new for each start. They are optional.
+	Totals share.Totals
 
 	// Coordinator has the settings of requests. The other machines use its R, W and Retry too.
 	Coordinator coordinator.Config

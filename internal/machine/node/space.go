@@ -1,11 +1,12 @@
 package node
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
-// ampleSpace is the allowance from which a shard may store without a limit. No shard stores as much
+// ampleSpace is the allowance from which each of two shards may store without a limit. No node stores as much
 // between two measurements.
 const ampleSpace = 1 << 30
 
@@ -32,7 +33,7 @@ func (g *gauge) measure(m core.SpaceReport) {
 	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards, Reserve: g.space.Reserve() / g.shards}
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && m.Left/2 <= full
-	if next.Allowance > ampleSpace {
+	if next.Allowance > uint64(share.Of(ampleSpace, int(g.shards))) {
 		next.Allowance = core.UnlimitedSpace
 	}
 	sameState := g.current != nil && next.State == g.current.State && next.NearlyFull == g.current.NearlyFull

@@ -124,3 +124,17 @@ func TestFullNode(t *testing.T) {
 		t.Errorf("Apply is answered with %+v, though there is space again", m)
 	}
 }
+
+// Otherwise each measurement would send a view to each shard.
+func TestAmpleSpaceDoesNotDependOnShards(t *testing.T) {
+	for _, shards := range []int{2, 64} {
+		c, _ := newServingControl(t, func(o *node.Options) {
+			setThresholds(o)
+			o.Shards = shards
+		})
+		c.MeasuredSpace(core.Now{}, core.SpaceReport{Left: 3 << 30, Total: 4 << 30})
+		if got := c.View().Space.Allowance; got != core.UnlimitedSpace {
+			t.Errorf("each of %d shards may store only %d bytes", shards, got)
+		}
+	}
+}

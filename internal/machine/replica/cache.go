@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
@@ -24,6 +25,7 @@ import (
 // without an entry, and each key that loses its entry is replaced or removed there.
 type cache struct {
 	limit, size int            // bytes of the durable records (costOf); if limit is 0, none are kept
+	entryShare  int            // see maxEntryShare
 	index       map[string]int // of the entry of each key
 	entries     []cacheEntry   // the hand moves around them; entries without a key are free
 	free        []int          // indexes of the free entries
@@ -61,8 +63,10 @@ const (
 	maxEntryShare = 8
 )
 
-func newCache(limit, packedLimit int) cache {
-	return cache{limit: limit, index: make(map[string]int), packed: newPackedCache(packedLimit)}
+func newCache(limit, packedLimit, shards int) cache {
+	// More shards have smaller caches, which should still accept the same records.
+	entryShare := max(2, share.Of(maxEntryShare, shards))
+	return cache{limit: limit, entryShare: entryShare, index: make(map[string]int), packed: newPackedCache(packedLimit)}
 }
 
 // costOf returns the memory that a record takes in the cache, in bytes.
@@ -136,7 +140,7 @@ func (c *cache) markDurable(i int) {
 	e := &c.entries[i]
 	invariant.Check(e.batch != 0, "a write becomes durable only once")
 	cost := costOf(e.key, e.value)
-	if e.deleted || cost > c.limit/maxEntryShare {
+	if e.deleted || cost > c.limit/c.entryShare {
 		c.packed.remove(e.key)
 		c.release(i)
 		return
@@ -149,7 +153,7 @@ func (c *cache) markDurable(i int) {
 // addDurable adds a durable record and returns its entry, or nil if it is too large. The record shares the memory of value.
 func (c *cache) addDurable(key, value []byte, r record) *cacheEntry {
 	cost := costOf(key, value)
-	if cost > c.limit/maxEntryShare {
+	if cost > c.limit/c.entryShare {
 		return nil
 	}
 	i := c.indexFor(key)

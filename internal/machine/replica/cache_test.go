@@ -85,7 +85,7 @@ func has(c *cache, key string) bool { return c.get([]byte(key)) != nil }
 func TestCacheKeepsItsLimit(t *testing.T) {
 	long.Only(t)
 	rng := rand.New(rand.NewPCG(1, 2))
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 1)
 	newest := make(map[string]string)
 	pending := make(map[string]int)
 	for i := range 20_000 {
@@ -134,7 +134,7 @@ func TestCacheKeepsItsLimit(t *testing.T) {
 // TestCacheKeepsFrequentReads checks that keys that are written once do not evict one
 // that is read often, and that a very large record is not cached.
 func TestCacheKeepsFrequentReads(t *testing.T) {
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 1)
 	addDurable(&c, "hot", encodedRecord(1<<10))
 	for i := range 1000 {
 		if !has(&c, "hot") {
@@ -153,7 +153,7 @@ func TestCacheKeepsFrequentReads(t *testing.T) {
 // TestCacheRemovesLargeRecords checks that a record that becomes too large for the
 // cache does not leave its old state there.
 func TestCacheRemovesLargeRecords(t *testing.T) {
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 1)
 	addDurable(&c, "k", encodedRecord(10))
 	addDurable(&c, "k", encodedRecord(32<<10))
 	if has(&c, "k") || c.size != 0 {

@@ -3,6 +3,7 @@ package replica
 import (
 	"container/list"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -43,15 +44,39 @@ type indexed struct {
 
 // largeKeys has the large keys that were used last.
 type largeKeys struct {
-	limit, size int                  // in bytes; the latest key stays even if it is larger
-	byKey       map[string]*largeKey // never iterated
-	byUse       list.List            // the latest first
-	refused     int                  // see admitEach
+	part, size int // in bytes; see fits
+	shards     int
+	total      share.Counter        // the sizes of all these shards
+	byKey      map[string]*largeKey // never iterated
+	byUse      list.List            // the latest first
+	refused    int                  // see admitEach
+}
+
+func newLargeKeys(c Config) *largeKeys {
+	l := &largeKeys{part: c.IndexBytes, shards: c.Shards, total: c.IndexTotal, byKey: make(map[string]*largeKey)}
+	if l.total == nil {
+		l.shards, l.total = 1, share.NewSerialCounter()
+	}
+	return l
+}
+
+// meanSize returns the size of an average shard of the node.
+func (l *largeKeys) meanSize() int { return int(l.total.Add(0)) / l.shards }
+
+// fits reports whether there is memory for more bytes. Large keys are few, so they are never spread evenly. A shard may therefore
+// exceed its part while the node has memory left.
+func (l *largeKeys) fits(more int) bool {
+	return l.size+more <= l.part || l.meanSize()+more/l.shards <= l.part
+}
+
+func (l *largeKeys) grow(bytes int) {
+	l.size += bytes
+	l.total.Add(int64(bytes))
 }
 
 // admits reports whether a coordinator should index a set.
 func (l *largeKeys) admits(set version.Siblings) bool {
-	if l.size == 0 || l.size+indexCost(len(set.Versions), set.Size()) <= l.limit {
+	if l.size == 0 || l.fits(indexCost(len(set.Versions), set.Size())) {
 		return true
 	}
 	l.refused++
@@ -69,7 +94,7 @@ func (l *largeKeys) add(dataKey []byte) *largeKey {
 
 // used notes a use of a key, and evicts others if it has grown.
 func (l *largeKeys) used(k *largeKey) {
-	l.size -= k.cost
+	before := k.cost
 	history := minHistoryBytes
 	k.cost = entryOverhead
 	if k.indexed != nil {
@@ -78,15 +103,20 @@ func (l *largeKeys) used(k *largeKey) {
 	}
 	k.history.Shrink(history)
 	k.cost += historyOverhead * k.history.Bytes()
-	l.size += k.cost
+	l.grow(k.cost - before)
 	l.byUse.MoveToFront(k.use)
-	for l.size > l.limit && l.byUse.Len() > 1 {
+	l.trim()
+}
+
+// trim evicts the keys that do not fit, for example because other shards need their parts now. The latest key always stays.
+func (l *largeKeys) trim() {
+	for !l.fits(0) && l.byUse.Len() > 1 {
 		l.evict(l.byUse.Back().Value.(*largeKey))
 	}
 }
 
 func (l *largeKeys) evict(k *largeKey) {
-	l.size -= k.cost
+	l.grow(-k.cost)
 	l.byUse.Remove(k.use)
 	delete(l.byKey, k.dataKey)
 }
@@ -167,10 +197,10 @@ func (r *Replica) open(key core.Key, when indexing, out *core.Out) (_ *largeKey,
 	return k, set, batch
 }
 
-// fitPacked takes the memory of the indexes from the packed cache.
+// fitPacked takes the memory of the indexes from the packed caches of all shards.
 func (r *Replica) fitPacked() {
 	packed := &r.store.cache.packed
-	packed.limit = max(0, r.config.PackedBytes-r.store.large.size)
+	packed.limit = max(0, r.config.PackedBytes-r.store.large.meanSize())
 	packed.evict()
 }
 

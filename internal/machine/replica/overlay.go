@@ -32,8 +32,7 @@ type pendingWrite struct {
 }
 
 func newOverlay(base core.Store, c Config) overlay {
-	large := &largeKeys{limit: c.IndexBytes, byKey: make(map[string]*largeKey)}
-	return overlay{base: base, large: large, watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes)}
+	return overlay{base: base, large: newLargeKeys(c), watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes, c.Shards)}
 }
 
 // get returns the record of a store key, and the batch that makes this state durable,

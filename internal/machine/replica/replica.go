@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -32,9 +33,11 @@ type Config struct {
 	JournalBytes, SmallTreeKeys int
 	// PageKeys is the most keys in a page of the index of rows. 0 means the default; tests set it lower.
 	PageKeys int
-	// LargeVersions is the number of versions from which a set or map gets an index, or 0 if none does. IndexBytes limits the memory
-	// of these indexes.
+	// LargeVersions is the number of versions from which a set or map gets an index, or 0 if none does. IndexBytes is this shard's
+	// part of the memory for these indexes.
 	LargeVersions, IndexBytes int
+	// IndexTotal counts that memory for all shards, so that this one can use what the others leave. It may be nil.
+	IndexTotal share.Counter
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -103,6 +106,7 @@ func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 // since the previous call.
 func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
+	r.store.large.trim()
 	r.fitPacked()
 	r.rows.endBatch((r.config.CacheBytes + r.config.PackedBytes) / pageCacheShare)
 	r.trees.EndBatch()

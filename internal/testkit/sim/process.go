@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -205,6 +206,7 @@ func (w *world) start(p *process) {
 	p.view = nil
 	w.net.addrs[p.addr] = p.index
 	o := w.options(p)
+	o.Totals = share.NewTotals(o.Shards, share.NewSerialCounter)
 	p.start = o.Start
 	p.shards = p.shards[:0]
 	for i := range o.Shards {

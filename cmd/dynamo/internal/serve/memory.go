@@ -4,10 +4,13 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"slices"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
 const (
@@ -55,6 +58,17 @@ func (s *nodeSettings) sizeCaches(memory int64) {
 			share = memory / pebbleRecordShare
 		}
 		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), share)
+	}
+}
+
+// chooseShards sets the number of shards by the cores and the memory. It warns if a number that was set does not fit the memory.
+func (s *nodeSettings) chooseShards(memory int64, logger *slog.Logger) {
+	switch fit := settings.ShardsThatFit(memory); {
+	case s.config.Shards == 0:
+		s.config.Shards = settings.DefaultShards(runtime.GOMAXPROCS(0), memory)
+	case memory > 0 && int64(s.config.Shards) > fit:
+		logger.Warn("so many shards may need too much memory under full load; lower shards",
+			"shards", s.config.Shards, "recommended_max", fit, "memory_bytes", memory)
 	}
 }
 

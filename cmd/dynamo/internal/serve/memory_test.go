@@ -3,6 +3,7 @@ package serve
 import (
 	"log/slog"
 	"math"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -68,6 +69,21 @@ func TestWarningAboutLargeCaches(t *testing.T) {
 		s.checkCaches(128<<20, slog.New(slog.NewTextHandler(&log, nil)))
 		if strings.Contains(log.String(), "lower cache-bytes") != warns {
 			t.Errorf("%s: the log has %q", flag, log.String())
+		}
+	}
+}
+
+func TestShardsFollowTheMemory(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
+	for flag, want := range map[string]int{"--shards=0": 4, "--shards=3": 3, "--shards=64": 64} {
+		s, _, err := loaded(t, flag)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		s.chooseShards(1<<30, slog.New(slog.NewTextHandler(&log, nil)))
+		if warned := log.Len() > 0; s.config.Shards != want || warned != (want == 64) {
+			t.Errorf("%s with 1 GiB: %d shards, want %d; the log has %q", flag, s.config.Shards, want, &log)
 		}
 	}
 }

@@ -77,6 +77,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	defer debug.stop()
 	s.config.Logger = logger
 	s.checkCaches(memory, logger)
+	s.chooseShards(memory, logger)
 	limitMemory(memory)
 	defer tuneCollector(memory)()
 	node, err := dynamo.NewNode(s.id, s.listen, s.config)

@@ -20,8 +20,7 @@ type Config struct {
 	LayoutAuto, Spare bool
 }
 
-// Planner creates the next layouts of this node's datacentre. Only its methods change the fields,
-// except that the caller stores the reports.
+// Planner creates the next layouts of this node's datacentre. Only its methods change the fields.
 type Planner struct {
 	Reports []core.ShardReport // the latest one of each shard
 	// HasLeft says that this node has left the cluster: it is leaving, and has delivered all its
@@ -33,6 +32,8 @@ type Planner struct {
 	// Revision counts its changes.
 	Proposed *ring.Layout
 	Revision uint64
+
+	sum *core.ShardReport // see Sum; nil: a report has changed
 
 	cfg      Config
 	topology *topology.Topology
@@ -59,7 +60,39 @@ func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *r
 }
 
 // ForgetReports forgets the reports of the shards, because this node has another cluster.
-func (pl *Planner) ForgetReports() { clear(pl.Reports) }
+func (pl *Planner) ForgetReports() {
+	clear(pl.Reports)
+	pl.sum = nil
+}
+
+// SetReport stores the latest report of a shard.
+func (pl *Planner) SetReport(r core.ShardReport) {
+	pl.Reports[r.Shard] = r
+	pl.sum = nil
+}
+
+// Sum returns the sums of the counts that the status shows. It visits the shards only after one of them has reported.
+func (pl *Planner) Sum() *core.ShardReport {
+	if pl.sum != nil {
+		return pl.sum
+	}
+	s := new(core.ShardReport)
+	for i := range pl.Reports {
+		r := &pl.Reports[i]
+		s.Pulls += r.Pulls
+		s.Copying += r.Copying
+		s.Moved += r.Moved
+		s.PullsLeft += r.PullsLeft
+		s.UnownedPartitions += r.UnownedPartitions
+		s.Alarms = s.Alarms.Plus(r.Alarms)
+		s.Trees = s.Trees.Plus(r.Trees)
+		s.Hints = s.Hints.Plus(r.Hints)
+		s.Repairs = s.Repairs.Plus(r.Repairs)
+		s.Removal = s.Removal.Plus(r.Removal)
+	}
+	pl.sum = s
+	return s
+}
 
 // Plan plans the next layout when it is due, and makes it live when the voters allow it. A node
 // whose disk is not confirmed plans none.
@@ -216,18 +249,20 @@ func (pl *Planner) UpdateSelf(votes bool) {
 	}
 	stamp := pl.topology.Published.Stamp()
 	self := pl.roster.Self
-	all := func(has func(core.ShardReport) bool) bool {
-		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return !has(r) })
+	adopted, synced, empty, name := true, true, true, newest.Name()
+	for i := range pl.Reports {
+		r := &pl.Reports[i] // a report is large, and this runs in each step
+		adopted = adopted && r.Stamp == stamp
+		synced = synced && r.Synced == name
+		empty = empty && r.UnownedPartitions == 0 && r.Hints.Records == 0
 	}
-	if all(func(r core.ShardReport) bool { return r.Stamp == stamp }) {
+	if adopted {
 		self.Stamp = stamp
 	}
-	if all(func(r core.ShardReport) bool { return r.Synced == newest.Name() }) {
-		self.Synced = newest.Name()
+	if synced {
+		self.Synced = name
 	}
-	self.Delivered = all(func(r core.ShardReport) bool {
-		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
-	})
+	self.Delivered = adopted && empty
 
 	// The damaged records that a node keeps may have the last copy of a write. If the node counted as having left, its
 	// operator would give up the disk.
