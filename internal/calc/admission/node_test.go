@@ -87,3 +87,34 @@ func TestConnectionWithOneRequestInManyShardsIsBusy(t *testing.T) {
 		t.Errorf("one of 64 requests is %v", got)
 	}
 }
+
+// The shards share one CPU, so a quiet request waits for all running requests of a pipeline.
+func TestWindowsOfManyShardsStaySmall(t *testing.T) {
+	type running struct {
+		in    *RequestLimiter[*core.Request]
+		began time.Duration
+	}
+	const cpu, steps = ms / 2, 10_000
+	for shards, most := range map[int]int{2: 12, 8: 12, 32: 48, 64: 80} {
+		n, sum := newNode(shards, true), 0
+		var queue []running
+		for step := range steps {
+			now := time.Duration(step) * cpu
+			for _, l := range n {
+				for l.Waiting() < 2 {
+					l.Add(now, &core.Request{Op: core.OpPut, Connection: busy, Arrived: now, Deadline: now + time.Minute})
+				}
+				if _, _, ok := l.Next(now); ok {
+					l.Began(now, busy)
+					queue = append(queue, running{l, now})
+				}
+			}
+			sum += len(queue)
+			queue[0].in.Finished(now+cpu, busy, now+cpu-queue[0].began, target)
+			queue = queue[1:]
+		}
+		if mean := sum / steps; mean > most {
+			t.Errorf("%d shards run %d requests of the pipeline on average; want at most %d", shards, mean, most)
+		}
+	}
+}
