@@ -24,7 +24,7 @@
 //
 // # Decisions
 //
-//   - A node has one shard for each core, and at least two, so that one slow read does not stop all requests. Requests of a
+//   - A node has up to one shard per core, and at least two, so that one slow read does not stop all requests. Requests of a
 //     shard share batches, so on two cores a single shard would save 5 to 15 % of the CPU time of a write.
 //   - Shards do not join their batches to one commit. A node with a single shard has such commits, and its durable puts
 //     are no faster with 8 or 64 callers.
