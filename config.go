@@ -130,8 +130,8 @@ type Config struct {
 	//
 	// Meanwhile /health returns 503.
 	StopDelay time.Duration
-	// Number of event loops for the partitions, between 1 and 4095, or 0 (one for each core, at
-	// least 2).
+	// Number of event loops for the partitions, between 1 and 4095, or 0 (one per core, at most
+	// one per 256 MiB of memory, from 2 to 32).
 	Shards int
 	// File with the users who may use the cluster, and their rights; if empty, everybody may do
 	// everything.

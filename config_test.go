@@ -89,7 +89,9 @@ func change(t *testing.T, name string, v reflect.Value) {
 func differences(a, b reflect.Value, path string) (paths []string) {
 	if a.Kind() == reflect.Struct {
 		for i := range a.NumField() {
-			paths = append(paths, differences(a.Field(i), b.Field(i), path+"."+a.Type().Field(i).Name)...)
+			if field := a.Type().Field(i); field.IsExported() { // this package cannot set the others
+				paths = append(paths, differences(a.Field(i), b.Field(i), path+"."+field.Name)...)
+			}
 		}
 		return paths
 	}
