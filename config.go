@@ -92,6 +92,10 @@ type Config struct {
 	// A record needs about 180 bytes besides its key and value. Close to the limit the node is full,
 	// as Room describes. Other engines do not use it.
 	MaxMemoryBytes int64
+	// Sizes per node above which the least recently used keys of a database are evicted, even
+	// locks: databases between 2 and 15, each with one size of at least 1MB, such as
+	// 2=10GiB,3=500MiB; if empty, nothing is evicted.
+	CacheLimit string
 	// Time in which the node reads and checks all stored data once, between 1m and 8760h, or 0
 	// (off) (default 168h0m0s).
 	//

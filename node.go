@@ -271,6 +271,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.Coordinator = c.coordinatorConfig()
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
+	n.CacheLimits, _ = settings.ParseCacheLimits(c.CacheLimit) // Validate has checked it
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
 	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
 	if c.StorageEngine != memory.Name {

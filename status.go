@@ -60,6 +60,10 @@ type Status struct {
 	Guarded     GuardedStatus // zero until the cluster has chosen the owners of guarded keys
 	Room        Room
 	TLS         TLSStatus // zero without TLS
+	// Caches has the databases that Config.CacheLimit limits.
+	Caches []CacheStatus
+	// DifferentCacheLimits has the Config.CacheLimit of each live member. It is nil if they all have the same limits.
+	DifferentCacheLimits map[string]string
 	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
 	UsersFault string
 	// ClientCertificates has the ten certificates that expire first among those that clients of this node use, without those
@@ -137,6 +141,22 @@ type GuardedStatus struct {
 	// those that have not compared their keys with the others since their start.
 	Lacking uint64
 	Behind  []string
+}
+
+// CacheStatus describes a database with a size limit at one node. The counters begin at the start of the node.
+type CacheStatus struct {
+	Database int
+	// State is "active", "counting" (the size is still too low), "catching_up" (only the other owners evict) or "upgrading"
+	// (nothing is evicted until the upgrade from release 0.7 or earlier is complete).
+	State         string
+	Bytes         uint64 // of the keys and values that the node stores
+	LimitBytes    uint64
+	AllowedBytes  uint64 // the limit, or less while the disk is low on space
+	Keys          uint64
+	Tombstones    uint64        // small records of evicted, expired and deleted keys, which stay while an owner is down
+	Evictions     uint64        // keys that this node has evicted from all their owners
+	DelayedWrites uint64        // writes of this node's clients that were slowed down, because they outran eviction
+	WriteDelay    time.Duration // by which each write is slowed down at present
 }
 
 // Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
@@ -331,6 +351,13 @@ func statusOf(st core.ClusterStatus) Status {
 			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs, KeepsTables: m.KeepsTables, NeedsSalvage: m.NeedsSalvage,
 			DiskFull: m.DiskFull,
 		}
+	}
+	out.DifferentCacheLimits = s.DifferentCacheLimits
+	for _, c := range st.Caches {
+		out.Caches = append(out.Caches, CacheStatus{
+			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,
+			Tombstones: c.Tombstones, Evictions: c.Evictions, DelayedWrites: c.Delayed, WriteDelay: c.Delay,
+		})
 	}
 	for _, p := range s.Hints.Pending {
 		out.Hints.Pending[p.Target] = p.Keys

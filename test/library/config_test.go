@@ -95,6 +95,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"Zone", func(c *dynamo.Config) { c.Zone = "\xff" }, []string{"UTF-8"}},
 		{"RedisConditions", func(c *dynamo.Config) { c.RedisConditions = "on" }, []string{"local"}},
 		{"RedisUnordered", func(c *dynamo.Config) { c.RedisUnordered = "0-3" }, []string{"between 1 and 15"}},
+		{"CacheLimit", func(c *dynamo.Config) { c.CacheLimit = "1=1GiB" }, []string{"between 2 and 15"}},
 		{"MoveFrom", func(c *dynamo.Config) { c.MoveFrom = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = "\xff" }, []string{"UTF-8"}},

@@ -89,6 +89,8 @@ type machine struct {
 	dir    string
 	nodes  []*dynamo.Node
 	listen string // the address in the manual on which the example listens although other nodes run
+
+	cacheLimit string // of the nodes that cluster starts
 }
 
 // here returns what this machine has in place of a path or an address of the manual.
@@ -144,7 +146,9 @@ func (m *machine) cluster(size int) []*dynamo.Node {
 		return m.nodes
 	}
 	for i := range size {
-		m.add(fmt.Sprint("n", i+1), quickConfig(1))
+		config := quickConfig(1)
+		config.CacheLimit = m.cacheLimit
+		m.add(fmt.Sprint("n", i+1), config)
 	}
 	for _, node := range slices.Backward(m.nodes) {
 		if err := node.AwaitLayout(m.t.Context(), nil); err != nil {

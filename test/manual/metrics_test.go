@@ -15,7 +15,7 @@ import (
 // docs/metrics.md has each metric of a node with its labels and its help, and describes each limit.
 func TestDocumentedMetrics(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister((&machine{t: t}).cluster(2)[0].Metrics()) // some series need a peer
+	registry.MustRegister((&machine{t: t, cacheLimit: "2=1GiB"}).cluster(2)[0].Metrics()) // some series need a peer or a cache
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func labelsOf(f *dto.MetricFamily) string {
 	for i, l := range f.GetMetric()[0].GetLabel() {
 		text := generated.Code(l.GetName())
 		switch l.GetName() {
-		case "peer", "target", "datacentre", "version", "revision", "goversion":
+		case "peer", "target", "datacentre", "database", "version", "revision", "goversion":
 		case "limit":
 			text += ": [see below](#limits)"
 		default:

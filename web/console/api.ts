@@ -47,6 +47,7 @@ export interface Report {
   transition: { pulls: number; left: number };
   hints: { records: number };
   room?: { state: string; free_bytes: number; total_bytes: number };
+  caches?: { database: number; bytes: number; limit_bytes: number; allowed_bytes: number; evictions: number }[];
   clock_offset_seconds?: number;
   history: Record<Figure | "time", number[]>;
 }

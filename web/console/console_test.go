@@ -59,7 +59,10 @@ func wantTrue(t *testing.T, p *browser.Page, expression string) {
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, func(i int, c *dynamo.Config) { c.Zone = []string{"<b>a", "b", "c"}[i] })
+	c := startCluster(t, 3, func(i int, c *dynamo.Config) {
+		c.Zone = []string{"<b>a", "b", "c"}[i]
+		c.CacheLimit = "2=10MiB"
+	})
 	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`ERR_CONNECTION|status of 503`)})
 	p.WaitText("#ring", "3 of 3 alive")
 	p.WaitText("#notes", "Nothing needs attention")
@@ -67,6 +70,7 @@ func TestCluster(t *testing.T) {
 	wantTrue(t, p, `!document.querySelector("#sign-in").checkVisibility()`)
 	p.WaitText(`#members [data-node="n1"]`, "<b>a")
 	p.WaitText(`#members [data-node="n3"]`, "MiB free")
+	p.WaitText(`#members [data-node="n3"]`, "MiB, 0 evicted")
 
 	// Requests appear in the charts, and the mouse and the keyboard choose a node.
 	eventually.SucceedsWithin(t, time.Minute, 200*time.Millisecond, "the charts show requests of n2", func() error {

@@ -107,6 +107,7 @@ const columns: Column[] = [
     cell: ({ report }) => (report ? marked(short(report.hints.records), report.hints.records > 0 && "warn") : "–"),
   },
   { heading: "Disk", cell: drawDisk, needed: (row) => row.report?.room !== undefined },
+  { heading: "Caches", cell: drawCaches, needed: (row) => row.report?.caches !== undefined },
   { heading: "Clock", cell: drawClock },
   { heading: "Release", cell: drawRelease },
 ];
@@ -178,6 +179,14 @@ function drawDisk({ report }: Row): Child {
     { title: `of ${size(room.total_bytes)}` },
     marked(`${size(room.free_bytes)} free`, room.state !== "plenty" && "bad"),
   );
+}
+
+function drawCaches({ report }: Row): Child {
+  if (!report?.caches) return "–";
+  return report.caches.map((cache) => {
+    const text = `db ${cache.database}: ${size(cache.bytes)} of ${size(cache.limit_bytes)}, ${short(cache.evictions)} evicted`;
+    return el("div", {}, marked(text, cache.allowed_bytes < cache.limit_bytes && "warn"));
+  });
 }
 
 function drawClock({ report }: Row): Child {

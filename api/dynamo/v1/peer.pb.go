@@ -5058,8 +5058,11 @@ type Proposed struct {
 	// Again says that the request waits for a turn or a transaction, and should be repeated.
 	Again bool `protobuf:"varint,3,opt,name=again,proto3" json:"again,omitempty"`
 	// Clock is the monotonic clock of the answering process start, in nanoseconds.
-	Start         uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
-	Clock         uint64 `protobuf:"varint,5,opt,name=clock,proto3" json:"clock,omitempty"`
+	Start uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
+	Clock uint64 `protobuf:"varint,5,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Delay is how many nanoseconds the client's reply should wait, because writers outrun eviction.
+	// It needs format 20.
+	Delay         uint64 `protobuf:"varint,6,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5125,6 +5128,13 @@ func (x *Proposed) GetStart() uint64 {
 func (x *Proposed) GetClock() uint64 {
 	if x != nil {
 		return x.Clock
+	}
+	return 0
+}
+
+func (x *Proposed) GetDelay() uint64 {
+	if x != nil {
+		return x.Delay
 	}
 	return 0
 }
@@ -6827,7 +6837,9 @@ type Member struct {
 	// Redis_recovering says that the member has restarted or failed, and has not been ready for a minute since.
 	RedisRecovering bool `protobuf:"varint,35,opt,name=redis_recovering,json=redisRecovering,proto3" json:"redis_recovering,omitempty"`
 	// Disk_full says that the member refuses new data. Older releases ignore it.
-	DiskFull      bool `protobuf:"varint,36,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	DiskFull bool `protobuf:"varint,36,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	// Cache_limits has the size limits of the member's databases, such as "2=10GiB". Older releases ignore it.
+	CacheLimits   string `protobuf:"bytes,37,opt,name=cache_limits,json=cacheLimits,proto3" json:"cache_limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7098,6 +7110,13 @@ func (x *Member) GetDiskFull() bool {
 		return x.DiskFull
 	}
 	return false
+}
+
+func (x *Member) GetCacheLimits() string {
+	if x != nil {
+		return x.CacheLimits
+	}
+	return ""
 }
 
 // Fill is the progress of a new disk that copies the partitions of its node.
@@ -7773,13 +7792,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x12\n" +
 	"\x04left\x18\x06 \x01(\x04R\x04left\x12\x14\n" +
 	"\x05stamp\x18\a \x01(\x04R\x05stamp\x12\x12\n" +
-	"\x04time\x18\b \x01(\x10R\x04time\"\xa1\x01\n" +
+	"\x04time\x18\b \x01(\x10R\x04time\"\xb7\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
 	"\x05again\x18\x03 \x01(\bR\x05again\x12\x14\n" +
 	"\x05start\x18\x04 \x01(\x06R\x05start\x12\x14\n" +
-	"\x05clock\x18\x05 \x01(\x04R\x05clock\";\n" +
+	"\x05clock\x18\x05 \x01(\x04R\x05clock\x12\x14\n" +
+	"\x05delay\x18\x06 \x01(\x04R\x05delay\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xa5\x01\n" +
@@ -7912,7 +7932,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\x9e\b\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xc1\b\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7952,7 +7972,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\rsentinel_addr\x18! \x01(\tR\fsentinelAddr\x12%\n" +
 	"\x0esentinel_claim\x18\" \x01(\x04R\rsentinelClaim\x12)\n" +
 	"\x10redis_recovering\x18# \x01(\bR\x0fredisRecovering\x12\x1b\n" +
-	"\tdisk_full\x18$ \x01(\bR\bdiskFull\"\xd4\x01\n" +
+	"\tdisk_full\x18$ \x01(\bR\bdiskFull\x12!\n" +
+	"\fcache_limits\x18% \x01(\tR\vcacheLimits\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

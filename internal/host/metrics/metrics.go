@@ -66,6 +66,7 @@ func families(r *Reading) []family {
 		clusterFamilies(r),
 		refillFamilies(r),
 		guardedFamilies(r),
+		cacheFamilies(r),
 		callFamilies(r),
 		hintFamilies(r),
 		replicationFamilies(r),

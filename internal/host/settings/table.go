@@ -88,6 +88,8 @@ func storing() []Setting {
 			"cache of records that are in use, in bytes, %s; if it is not set, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd with other engines"),
 		setting("MaxMemoryBytes", "max-memory-bytes", int64(0), orZero("no limit", atLeast[int64](1<<20)),
 			"limit for the data in the memory engine, in bytes, %s"),
+		setting("CacheLimit", "cache-limit", "", cacheLimits(),
+			"sizes per node above which the least recently used keys of a database are evicted, even locks: %s; if empty, nothing is evicted"),
 		setting("ScrubInterval", "scrub-interval", 7*day, orZero("off", between(time.Minute, 365*day)),
 			"time in which the node reads and checks all stored data once, %s"),
 		setting("Sync", "sync", "always", oneOf("always", "interval"),

@@ -126,6 +126,8 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		// The answer waits until the promise is durable. After a power loss this owner would otherwise accept a
 		// lower ballot, and two writes with the same condition could both win.
 		v.batch = promiseBatch
+	} else {
+		m.noteCacheRead(now, q.Key, v.state)
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
 	answer := &core.Prepared{
@@ -182,6 +184,7 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 	if !head.value.Exists() && m.hasIndexes() {
 		r.ages, r.born = true, m.clockAt(now).Run
 	}
+	m.noteCacheWrite(now, s.Key, old, r, out)
 	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")
 	m.saveClock(now, out)
 	return m.putRecord(s.Key, old, r, out)
@@ -197,6 +200,7 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
 	m.removeRecord(q.Key, &v.record, out)
 	m.counters.Erased++
+	m.noteCacheWrite(now, q.Key, v.state, &record{since: v.since}, out)
 }
 
 // keepPromise makes the promise of a record hold for all keys of its partition that have no record.

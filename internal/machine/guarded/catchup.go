@@ -45,6 +45,9 @@ type catchUp struct {
 
 	lag, shown core.Lag
 	shownAt    time.Duration // Mono
+
+	// wasAway is like lag.Comparing, but lasts until the missed keys were repaired once. Under load, lag.Keys may never be 0.
+	wasAway bool
 }
 
 type stage uint8
@@ -57,6 +60,7 @@ const (
 
 // restart begins to count. away says that this node may have missed writes of which it knows nothing yet.
 func (c *catchUp) restart(now core.Now, away bool) {
+	c.wasAway = c.wasAway || away
 	c.lacks, c.lag = map[ring.Partition]int{}, core.Lag{Comparing: c.lag.Comparing || away}
 	c.planPass(now, counting, 0)
 }
@@ -160,6 +164,7 @@ func (c *catchUp) endPass(now core.Now) {
 		invariant.Check(c.lag.Keys == uint64(sum), "the lag of a shard is the sum of the keys that its partitions lack")
 	}
 	c.lag.Comparing = false
+	c.wasAway = c.wasAway && c.stage == counting && c.lag.Keys > 0
 	switch {
 	case c.stage == counting && c.lag.Keys > 0:
 		c.planPass(now, repairing, 0)

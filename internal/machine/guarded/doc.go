@@ -27,6 +27,11 @@
 //	sweep.go        expired values and unneeded records are removed
 //	due.go          the due index says where they are
 //	erasure.go      the owners erase the record of a deleted key
+//	cache.go        databases with a size limit, and how their writers are slowed down
+//	cacheindex.go   their sizes, and an entry for each value
+//	cacheindexer.go builds that index
+//	evict.go        evictions
+//	evict_sample.go which keys are evicted
 //
 // # Decisions
 //

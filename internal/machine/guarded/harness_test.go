@@ -32,6 +32,9 @@ type cluster struct {
 	sent    int           // messages to other nodes
 	reads   int           // records that all nodes have read
 	compare time.Duration // Config.CompareInterval from the next restart on
+
+	database uint8            // of the next requests
+	limits   core.CacheLimits // from the next restart on
 }
 
 type node struct {
@@ -50,7 +53,7 @@ func (n *node) FitsReserve(int) bool                                      { retu
 
 func newCluster(t *testing.T, owners string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[id.Node]*node{}, key: "k"}
+	c := &cluster{t: t, nodes: map[id.Node]*node{}, key: "k", database: 1}
 	c.Cluster = coretest.NewCluster(t, time.Second, c.receive)
 	layouts := core.LayoutState{Live: c.group(owners).Layouts, Phase: core.PhaseDone}
 	for _, name := range each(names) {
@@ -96,6 +99,7 @@ func (c *cluster) restart(name id.Node) {
 	n.store.Crash()
 	c.starts++
 	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare, JournalBytes: 4096}
+	config.CacheLimits = c.limits
 	n.Machine = New(config, countingStore{n.store, &c.reads}, n, new(admission.SlotPool))
 	stored, err := core.LoadVoteClock(n.store)
 	if err != nil {
@@ -234,7 +238,7 @@ func (r *reply) won() bool                   { return r.Code == core.CodeOK }
 
 func (c *cluster) submit(at id.Node, q *core.Request) *reply {
 	r := new(reply)
-	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, core.NewKey(c.key), c.Now, c.Now+3*time.Second, 1
+	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, core.NewKey(c.key), c.Now, c.Now+3*time.Second, c.database
 	c.step(at, func(now core.Now, out *core.Out) { c.nodes[at].Submit(now, q, out) })
 	return r
 }

@@ -35,6 +35,8 @@ type Config struct {
 	MaxRunning int
 	// Served gets the traffic of the requests that end. It may be nil.
 	Served *core.Served
+	// CacheLimits says which databases are caches. Control decides when they are too large; see SetCacheTargets.
+	CacheLimits core.CacheLimits
 }
 
 // Space limits what a node stores. Package replica implements it.
@@ -94,6 +96,8 @@ type Machine struct {
 	catchUp catchUp
 	clock   voteClock
 
+	caches
+
 	requests [core.Ops][core.Codes]uint64
 	counters core.GuardedCounters
 	refused  uint64 // requests that the limiter has not let wait
@@ -111,6 +115,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		promises: map[ring.Partition]core.Ballot{},
 		records:  newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
+	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
 	m.indexer.m, m.due.m = m, m
 	m.trees = m.newForest(store)
@@ -141,6 +146,9 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.planTrees()
 	}
 	if sameOwners {
+		if v.Agreed != before.Agreed {
+			m.cacheIndexer.plan(now, out)
+		}
 		return
 	}
 	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
@@ -154,6 +162,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.pool.Release(now.Mono, &m.due.slot)
 	m.copier.restart(now, out)
+	m.cacheIndexer.plan(now, out)
 	m.catchUp.restart(now, false)
 	m.endStep(now, out)
 }
@@ -221,6 +230,7 @@ func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 		}
 	}
 	m.repairIndexes(d, out)
+	m.cacheIndexer.damaged(now, d, out)
 	if d.More && m.view.Guard != nil && m.damaged == 0 {
 		m.damaged = m.view.Acceptor
 	}
@@ -240,13 +250,14 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 	m.sweeper.tick(now, out)
 	m.catchUp.tick(now, out)
 	m.tickClock(now, out)
+	m.tickCaches(now, out)
 	m.endStep(now, out)
 }
 
 // Next returns when Tick is due, or core.Never.
 func (m *Machine) Next() time.Duration {
 	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep(), m.limiter.Due())
-	at = min(at, m.indexer.nextStep(), m.due.nextStep())
+	at = min(at, m.indexer.nextStep(), m.due.nextStep(), m.nextCacheStep())
 	if t := m.nextTask(); t != nil {
 		at = min(at, t.current().due)
 	}

@@ -61,7 +61,8 @@ type request struct {
 	unanswered []sentWrite
 	failed     bool
 
-	traffic core.Traffic // set when it begins
+	traffic core.Traffic  // set when it begins
+	replyAt time.Duration // Mono, if the client is slowed down; otherwise 0
 }
 
 // sentWrite is a write that a node may begin until a time of this node's Mono.
@@ -343,6 +344,10 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		if !r.Guarded.Step.Is(core.WaitStep) { // its time says nothing about the proposer
 			r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
 		}
+		// Further commands for the key may wait behind this one, and need the rest of the timeout.
+		if delay := min(a.Delay, core.MaxCacheDelay, (r.Deadline-now.Mono)/4); delay > 0 {
+			r.replyAt = now.Mono + delay
+		}
 		r.end(now, a.Code, &a.Value, out)
 	case r.failed:
 		r.fail(now, out)
@@ -432,7 +437,7 @@ func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out
 		}
 	}
 	result.Contended = r.contended && result.Code == core.CodeTimeout
-	m.finish(r.Request, result, out)
+	m.finishAt(r.replyAt, r.Request, result, out)
 }
 
 // codeOfUnknown replaces the codes that tell clients that nothing was written.

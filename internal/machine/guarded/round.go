@@ -35,6 +35,8 @@ type proposal struct {
 	request *request
 	done    func(core.Now, *core.GuardedValue) // of background work, which needs a whole round
 
+	evicts *eviction // nil unless the background work is an eviction
+
 	code     core.Code // of its execution in the present round
 	version  uint64
 	admitted bool // it has come before the present reservation
@@ -161,6 +163,7 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 	m.proposals--
 	switch {
 	case p.done != nil:
+		p.code = a.Code
 		p.done(now, new(a.Value))
 	case p.request != nil:
 		m.answers = append(m.answers, ownAnswer{p.request, a})
@@ -415,6 +418,9 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	switch {
 	case p.Step.CleansUp():
 		p.code, p.version = r.next.cleanUp(p.Step, version), version
+	case p.evicts != nil && r.next.evict(p.evicts.version, version):
+		p.code, p.version = core.CodeOK, version
+		p.evicts.removed = true
 	case r.lacksSpaceFor(p):
 		p.code = core.CodeStorageFull
 		return false
@@ -501,7 +507,7 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 
 // resultOf returns the answer to a running proposal.
 func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
-	a := core.Proposed{Code: p.code, Value: *value}
+	a := core.Proposed{Code: p.code, Value: *value, Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
 	case reads && value.Exists():
 		a.Code = core.CodeOK

@@ -54,6 +54,11 @@ func scenarios() []coretest.Scenario {
 		{Name: "abort-erased", Bug: bug.AbortErased, Run: abortErased},
 		{Name: "commit-any-time", Bug: bug.CommitAnyTime, Run: commitAnyTime},
 		{Name: "receipt-undecided", Bug: bug.ReceiptUndecided, Run: receiptUndecided},
+		{Name: "cache-evicts-newer", Bug: bug.CacheEvictsNewer, Run: cacheEvictsNewer},
+		{Name: "cache-evicts-held", Bug: bug.CacheEvictsHeld, Run: cacheEvictsHeld},
+		{Name: "cache-evicts-locally", Bug: bug.CacheEvictsLocally, Run: cacheEvictsLocally},
+		{Name: "cache-keeps-stamp", Bug: bug.CacheKeepsStamp, Run: cacheKeepsStamp},
+		{Name: "cache-evicts-behind", Bug: bug.CacheEvictsBehind, Run: cacheEvictsBehind},
 	}
 }
 

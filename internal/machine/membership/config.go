@@ -92,6 +92,8 @@ type Config struct {
 	HasSetAside bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool
+	// CacheLimits is announced to the peers; see core.Member.
+	CacheLimits string
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.
@@ -147,6 +149,8 @@ func initialRecord(c *Config) core.Member {
 		Instance:   c.Instance,
 		Start:      c.Start,
 		State:      core.Joining,
+
+		CacheLimits: c.CacheLimits,
 	}
 }
 

@@ -17,6 +17,7 @@ type Control struct {
 
 	background background
 	space      gauge
+	caches     cacheLimiter
 	shutdown   shutdown
 	view       *core.View // the latest one of membership; nil: none yet
 	revision   uint64     // of view
@@ -56,6 +57,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		ForceServe:     o.ForceServe,
 		HasSetAside:    o.HasSetAside,
 		InMemory:       o.InMemory,
+		CacheLimits:    o.CacheLimits.String(),
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,
 		Kept:           o.Kept,
@@ -66,6 +68,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 	}
 	return &Control{
 		Machine: m, background: newBackground(&o), space: newGauge(&o), shutdown: shutdown{shards: make([]core.ForwardReport, o.Shards)},
+		caches: newCacheLimiter(&o),
 	}, nil
 }
 
@@ -85,10 +88,16 @@ func (c *Control) Shard(now core.Now, r core.ShardReport, out *core.Out) {
 }
 
 // Load handles a load report of a shard or of the storage engine.
-func (c *Control) Load(now core.Now, r core.LoadReport) { c.background.report(now, r) }
+func (c *Control) Load(now core.Now, r core.LoadReport) {
+	c.background.report(now, r)
+	c.caches.report(r.Shard, r.Caches)
+}
 
 // MeasuredSpace handles a measurement of the free space.
-func (c *Control) MeasuredSpace(_ core.Now, m core.SpaceReport) { c.space.measure(m) }
+func (c *Control) MeasuredSpace(_ core.Now, m core.SpaceReport) {
+	c.space.measure(m)
+	c.caches.isStale = true
+}
 
 // Damaged handles records that the disk has lost. It writes those of Control again.
 func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
@@ -102,12 +111,13 @@ func (c *Control) Tick(now core.Now, out *core.Out) {
 	c.AnnounceSpace(now, c.space.status().State == core.SpaceFull, out)
 	c.Machine.Tick(now, out)
 	c.background.tick(now)
+	c.caches.tick(now, c.space.status())
 	c.advanceShutdown(now, out)
 }
 
 // Next returns when Tick is due, and false if it is not needed.
 func (c *Control) Next() (mono time.Duration, ok bool) {
-	at := min(c.background.next(), c.shutdownDue())
+	at := min(c.background.next(), c.caches.next(), c.shutdownDue())
 	if due, ok := c.Machine.Next(); ok {
 		at = min(at, due)
 	}
@@ -122,13 +132,14 @@ func (c *Control) View() *core.View {
 		c.revision++
 	} else if c.view != nil && c.shutdown.changed {
 		c.revision++
-	} else if c.view == nil || !c.background.changed && !c.space.changed {
+	} else if c.view == nil || !c.background.changed && !c.space.changed && !c.caches.changed {
 		return nil
 	}
 	v := *c.view
 	v.Revision = c.revision
 	v.Budget, c.background.changed = c.background.budget, false
 	v.Space, c.space.changed = c.space.current, false
+	v.Caches, c.caches.changed = c.caches.targets, false
 	v.Shutdown, c.shutdown.changed = c.shutdown.phase, false
 	return &v
 }
@@ -139,6 +150,7 @@ func (c *Control) Status() core.ClusterStatus {
 	s := c.Machine.Status()
 	s.Background = c.background.status()
 	s.Space = c.space.status()
+	s.Caches = c.caches.caches
 	s.Shutdown = c.shutdown.phase
 	return s
 }

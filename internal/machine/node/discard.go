@@ -85,6 +85,9 @@ func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
 		d.Hints = append(d.Hints, p)
 		remove(core.HintTallyKey(p))
 	}
+	if d.Lost.Overlaps(core.CacheEntryRange(p, 0, core.MaxDatabase)) { // keys without an entry would never be evicted
+		remove(core.CacheTallyKey(p))
+	}
 	if data || d.Lost.Overlaps(core.RowIndexRange(p)) {
 		// With an incomplete index, ranges would lack rows. A new index also resets the watchers, which may have seen a
 		// row that is lost.

@@ -82,7 +82,8 @@ func (l *load) rateFor(now core.Now, req core.ReqID) int64 {
 // loadChanged reports whether there is something to report to Control.
 func (s *Shard) loadChanged() bool {
 	l := &s.load
-	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || l.served.Any || s.coordinator.Answered()
+	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || l.served.Any || s.coordinator.Answered() ||
+		s.guarded.HasCacheReport()
 }
 
 // reportLoad sends a load report to Control, if something has changed and loadInterval has passed.
@@ -96,6 +97,7 @@ func (s *Shard) reportLoad(now core.Now, out *core.Out) {
 	r := l.lastReport
 	r.Latencies = s.coordinator.TakeLatencies()
 	r.Served = l.served
+	r.Caches = s.guarded.TakeCacheReport()
 	l.served = core.Served{}
 	out.Loads = append(out.Loads, r)
 }

@@ -77,6 +77,8 @@ type Options struct {
 	Admission admission.SlotLimits
 
 	Space space.Thresholds // at which the disk counts as low or full; the zero value is the default
+
+	CacheLimits core.CacheLimits // above which the node evicts keys
 }
 
 // Route returns the index of the shard that must handle an envelope from a peer, or −1 for Control.

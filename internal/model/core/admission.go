@@ -38,6 +38,8 @@ type LoadReport struct {
 	// both from clients and from nodes that coordinate a client's request. The slice is
 	// immutable.
 	Latencies []time.Duration
+	// Caches is nil unless the shard's caches have changed since the previous report. It is immutable.
+	Caches *CacheReport
 }
 
 // Background is the state of a node's background work, for status and metrics.

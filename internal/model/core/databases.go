@@ -1,6 +1,7 @@
 package core
 
 import (
+	"iter"
 	"strconv"
 	"strings"
 )
@@ -16,6 +17,17 @@ func OnlyDatabase(database uint8) Databases { return 1 << database }
 
 // Has reports whether the set contains a database.
 func (d Databases) Has(database uint8) bool { return d&OnlyDatabase(database) != 0 }
+
+// All returns the databases in ascending order.
+func (d Databases) All() iter.Seq[uint8] {
+	return func(yield func(uint8) bool) {
+		for database := range uint8(MaxDatabase + 1) {
+			if d.Has(database) && !yield(database) {
+				return
+			}
+		}
+	}
+}
 
 // ParseDatabases parses a list of numbers and ranges, such as "1,4-6". The list must not be empty.
 func ParseDatabases(text string) (set Databases, ok bool) {

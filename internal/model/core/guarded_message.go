@@ -49,6 +49,8 @@ type (
 		// Clock is the Mono of the answering process, and Start its start. Older releases send neither.
 		Start uint64
 		Clock time.Duration
+		// Delay is how long the sender should hold back its client's reply, because writers outrun eviction.
+		Delay time.Duration
 	}
 
 	// Prepare asks an owner to promise the ballots First to Last to this round alone, and to accept no lower ones. If both

@@ -11,6 +11,9 @@ import (
 // The first byte of a store key tells what the record is. These bytes are part of the format on
 // disk.
 const (
+	prefixCacheTally = 'b' // the sizes of the caches in one partition
+	prefixCacheEntry = 'c' // the entry of one value in the cache index
+
 	prefixData      = 'd' // data key: the siblings of one key
 	prefixControl   = 'm' // a record of Control
 	prefixTree      = 't' // the saved hash tree of one partition
@@ -45,6 +48,10 @@ func HeaderLen(storeKey []byte) int {
 	}
 	n := 1
 	switch storeKey[0] {
+	case prefixCacheTally:
+		n = len(storeKey)
+	case prefixCacheEntry:
+		n = cacheEntryHeaderBytes + guardedHeaderBytes
 	case prefixData, prefixHint:
 		n = KeyHeaderBytes
 	case prefixDue:

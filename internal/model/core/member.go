@@ -97,6 +97,8 @@ type Member struct {
 	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
 	Compared uint64
 	Redis    RedisOffer
+	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
+	CacheLimits string
 }
 
 // Disk returns the data directory of the member.
@@ -251,6 +253,8 @@ type View struct {
 	Budget *Budget
 	// Space limits what the shards may store; nil: disk space is not measured.
 	Space *Space
+	// Caches has the caches that exceed their limits.
+	Caches []CacheTarget
 	// Format is the newest format that all members read, according to what this node has heard
 	// since its start; 0 means FormatReleased.
 	Format Format
@@ -307,7 +311,7 @@ type View struct {
 	Acceptor uint64
 	// Votes is what the VoteClock of this node has shown at the start of the process.
 	Votes VoteClock
-	// Revision changes whenever a field other than Budget and Space changes; 0: not known.
+	// Revision changes whenever a field other than Budget, Space and Caches changes; 0: not known.
 	Revision uint64
 }
 
@@ -461,6 +465,7 @@ type ClusterStatus struct {
 	Removal    Removal
 	Background Background
 	Space      SpaceStatus
+	Caches     []CacheStatus // sorted by database
 	// FixedMembers means that only operators add members to the layout.
 	FixedMembers bool
 	// Clock is the state of this node's wall clock. ClockOffset is the clock's difference from the

@@ -46,6 +46,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	}
 	n.addClock(st.ClockOffset, st.ClockTied)
 	n.addWork(st)
+	n.addCaches(st)
 	n.addRemoval(st, now)
 	n.addRedisRefusals(st.RedisRefusals, now)
 	n.addRedisOrderWaits(st.RedisOrderWaits)

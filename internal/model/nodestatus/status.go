@@ -64,6 +64,10 @@ type Status struct {
 	// until an upgrade from release 0.4 is complete.
 	Replication []Replication `json:"replication,omitempty"`
 	Drain       *Drain        `json:"drain,omitempty"` // absent unless this node's datacentre is leaving
+	// Caches has the databases with a size limit at this node.
+	Caches []Cache `json:"caches,omitempty"`
+	// DifferentCacheLimits has the --cache-limit of each live member. It is absent if they all have the same limits.
+	DifferentCacheLimits map[string]string `json:"different_cache_limits,omitempty"`
 	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
@@ -277,6 +281,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Guarded:    guardedOf(&st),
 	}
 	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
+	out.Caches, out.DifferentCacheLimits = cachesOf(&st), cacheLimitsOf(&st)
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
 	}

@@ -52,6 +52,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return guarded.CheckTenure(value)
 	case core.IsGuardedIndexKey(key):
 		return nil // a node builds these again if it cannot use them
+	case core.IsCacheIndexKey(key):
+		return guarded.CheckCacheIndex(key, value)
 	case isRowIndex(key):
 		return c.checkRowIndex(key, value)
 	case isTree:
@@ -243,7 +245,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	_, isJournal := core.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
 	isProgress := core.IsPullKey(key) || core.IsReleaseKey(key) || core.IsVoteClockKey(key)
-	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || core.IsGuardedIndexKey(key) || isProgress {
+	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || core.IsGuardedIndexKey(key) || core.IsCacheIndexKey(key) || isProgress {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore
@@ -274,6 +276,8 @@ func recordName(key []byte) string {
 		return fmt.Sprintf("the tally of hints of partition %d", core.TallyPartition(key))
 	case core.IsDueKey(key):
 		return "an entry of the due index"
+	case core.IsCacheIndexKey(key):
+		return "a record of the cache index"
 	case core.IsGuardedKey(key):
 		return fmt.Sprintf("the guarded key %q in database %d", core.GuardedKeyAt(key).Bytes(), core.GuardedKeyAt(key).Database())
 	case core.IsTenureKey(key):

@@ -43,6 +43,7 @@ type Report struct {
 	Transition  nodestatus.Transition `json:"transition"`
 	Hints       nodestatus.Hints      `json:"hints"`
 	Room        nodestatus.Room       `json:"room,omitzero"`
+	Caches      []nodestatus.Cache    `json:"caches,omitempty"`
 	ClockOffset float64               `json:"clock_offset_seconds,omitzero"`
 	Overdue     nodestatus.Overdue    `json:"overdue,omitzero"`
 	History     history.Series        `json:"history"`
@@ -52,7 +53,7 @@ type Report struct {
 func Own(st *nodestatus.Status, release string, keys uint64, series history.Series, now time.Time) *Report {
 	return &Report{
 		Release: release, Keys: keys, Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
-		ClockOffset: st.ClockOffset, Overdue: st.Forgetting.Overdue, History: series,
+		ClockOffset: st.ClockOffset, Overdue: st.Forgetting.Overdue, History: series, Caches: st.Caches,
 	}
 }
 

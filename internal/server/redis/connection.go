@@ -299,7 +299,7 @@ func client(c *call, args [][]byte) {
 		c.clients(args[2:])
 	case "reply":
 		t.setReply(c, args[2])
-	case "no-evict", "no-touch": // nothing is evicted, and reads do not count
+	case "no-evict", "no-touch": // connections are never evicted, and the owners of a key cannot tell who reads it
 		if !syntax.Is(args[2], "on") && !syntax.Is(args[2], "off") {
 			c.fail(syntax.ErrSyntax)
 		}

@@ -82,9 +82,9 @@ func info(c *call, args [][]byte) {
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:%s\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
 			redisVersion, s.Version, c.session.mode(), os.Getpid(), uptime, uptime/(24*3600))},
 		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.List()))},
-		{"Memory", s.describeMemory()},
+		{"Memory", s.describeMemory(evictionPolicy(st.Caches, c.session.database)) + describeCaches(st.Caches)},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
-		{"Stats", fmt.Sprintf("total_commands_processed:%d\n", s.commands.Load())},
+		{"Stats", fmt.Sprintf("total_commands_processed:%d\nevicted_keys:%d\n", s.commands.Load(), countEvictions(st.Caches))},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
 		{"Cluster", "cluster_enabled:0\n"},
 		{"Keyspace", keyspace},
@@ -106,11 +106,11 @@ func info(c *call, args [][]byte) {
 }
 
 // describeMemory returns the lines about memory. used_memory is the heap of the process.
-func (s *Server) describeMemory() string {
+func (s *Server) describeMemory(policy string) string {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(heap)
 	used := heap[0].Value.Uint64()
-	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:noeviction\n", used, float64(used)/(1<<20), s.MaxMemory)
+	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:%s\n", used, float64(used)/(1<<20), s.MaxMemory, policy)
 }
 
 // describeKeys returns a line for each database with its number of keys, which is estimated from this node's share. Like Redis
@@ -162,7 +162,7 @@ func config(c *call, args [][]byte) {
 		{"appendonly", durable},
 		{"databases", fmt.Sprint(core.MaxDatabase + 1)},
 		{"maxmemory", fmt.Sprint(c.session.server.MaxMemory)},
-		{"maxmemory-policy", "noeviction"},
+		{"maxmemory-policy", evictionPolicy(c.session.server.Backend.Status().Caches, c.session.database)},
 		{"proto-max-bulk-len", fmt.Sprint(c.session.server.Limits.MaxValueBytes)},
 		{"save", ""},
 		{"slowlog-log-slower-than", fmt.Sprint(top.SlowTime.Microseconds())},

@@ -637,6 +637,16 @@ const (
 	ReceiptDroppedEarly Bug = "receipt-dropped-early"
 	// HeldValueExpires: a guarded value expires while a transaction holds it.
 	HeldValueExpires Bug = "held-value-expires"
+	// CacheEvictsNewer: an eviction removes whatever version the key has.
+	CacheEvictsNewer Bug = "cache-evicts-newer"
+	// CacheEvictsHeld: an eviction removes a value that a transaction holds.
+	CacheEvictsHeld Bug = "cache-evicts-held"
+	// CacheEvictsLocally: an owner evicts a key by removing its own record.
+	CacheEvictsLocally Bug = "cache-evicts-locally"
+	// CacheKeepsStamp: an eviction leaves the stamp of its key unchanged.
+	CacheKeepsStamp Bug = "cache-keeps-stamp"
+	// CacheEvictsBehind: an owner that was down evicts before it has caught up.
+	CacheEvictsBehind Bug = "cache-evicts-behind"
 	// RerunAfterUnknown: a transaction runs again after its commit had an unknown outcome.
 	RerunAfterUnknown Bug = "rerun-after-unknown"
 	// SharedCommitRerun: after a shared commit with an unknown outcome, the transactions without the last key run again.

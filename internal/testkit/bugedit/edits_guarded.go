@@ -48,6 +48,13 @@ func guardedEdits() packageEdits {
 			{bug.AbortErased, "state.abort", skip("s.aborted =")},
 			{bug.LargeBeforeFormat, "formatOf", condition("step.Large", "false")},
 			{bug.ReceiptUndecided, "onSuccess", condition("a.Code == core.CodeOK", "true")},
+
+			// Evictions.
+			{bug.CacheEvictsNewer, "state.evict", skip("if s.value.Version")},
+			{bug.CacheEvictsHeld, "state.evict", skip("if s.hold")},
+			{bug.CacheKeepsStamp, "state.evict", atStart("stamp = s.stamp")},
+			{bug.CacheEvictsBehind, "evictor.isIdle", atStart("return !e.needsMore()")},
+			{bug.CacheEvictsLocally, "evictor.begin", before("ev :=", "m.noteCacheWrite(now, v.key, own.state, &record{since: own.since}, out); m.records.put(v.key.Data(), nil, out); return 0")},
 		},
 		"internal/server/redis/batch": {
 			{bug.ReceiptDroppedEarly, "Across.Finish", skip("a.cleanUpFailed =")},

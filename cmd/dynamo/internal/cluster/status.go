@@ -116,6 +116,9 @@ func (st *status) text(coloured bool) string {
 	if g := st.Guarded; g != nil {
 		b.Linef("guarded keys: available in %d of %s", g.Partitions-g.Unavailable, cli.Plural(g.Partitions, "partition"))
 	}
+	for i := range st.Caches {
+		b.Linef("%v", &st.Caches[i])
+	}
 	if t := &st.TLS; !t.Until.IsZero() {
 		b.Linef("the certificate expires at %s", t.Until.Format(time.RFC3339))
 	}

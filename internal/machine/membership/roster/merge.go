@@ -151,6 +151,7 @@ func PersistentPart(rec core.Member) core.Member {
 	rec.AcceptsLoss = false
 	rec.DiskHangs = false
 	rec.DiskFull = false
+	rec.CacheLimits = ""
 	rec.Redis = core.RedisOffer{}
 	return rec
 }

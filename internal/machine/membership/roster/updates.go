@@ -50,6 +50,10 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 // recordSize returns the maximum encoded size of a record.
 func recordSize(rec *core.Member) int {
 	size := recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
+	if rec.CacheLimits != "" {
+		const tagAndLength = 4
+		size += tagAndLength + len(rec.CacheLimits)
+	}
 	if rec.Redis != (core.RedisOffer{}) {
 		size += offerBytes + len(rec.Redis.Addr) + len(rec.Redis.SentinelAddr)
 	}

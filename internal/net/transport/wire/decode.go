@@ -546,6 +546,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Stopped:     in.Stopped,
 		DiskHangs:   in.DiskHangs,
 		DiskFull:    in.DiskFull,
+		CacheLimits: in.CacheLimits,
 		AcceptsLoss: in.AcceptsLoss,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
@@ -582,6 +583,7 @@ func checkMember(in *dynamov1.Member) error {
 		checkText("address", in.Addr, 1, MaxAddrBytes),
 		checkText("address for Redis", in.RedisAddr, 0, MaxAddrBytes),
 		checkText("address for Sentinel", in.SentinelAddr, 0, MaxAddrBytes),
+		checkText("list of cache limits", in.CacheLimits, 0, core.MaxCacheLimitsBytes),
 		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
 		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
 		checkText("site", in.Site, 0, ring.MaxZoneBytes))

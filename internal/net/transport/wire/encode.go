@@ -349,6 +349,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Stopped:      m.Stopped,
 		DiskHangs:    m.DiskHangs,
 		DiskFull:     m.DiskFull,
+		CacheLimits:  m.CacheLimits,
 		AcceptsLoss:  m.AcceptsLoss,
 		Site:         m.HomeID,
 		Renewed:      m.Renewed,

@@ -40,7 +40,7 @@ func guardedSize(m core.Message) int {
 		}
 		return size
 	case *core.Proposed:
-		return 2*flagBytes + fixedBytes + varintBytes + guardedValueBytes + len(m.Value.Data)
+		return 2*flagBytes + fixedBytes + 2*varintBytes + guardedValueBytes + len(m.Value.Data)
 	case *core.Prepare:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes
 	case *core.Prepared:
@@ -75,6 +75,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Proposed:
 		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
 			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
+			Delay: uint64(m.Delay),
 		}}
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
@@ -255,7 +256,9 @@ func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
 func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
-	return &core.Proposed{Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock)}, cmp.Or(codeErr, valueErr)
+	return &core.Proposed{
+		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
+	}, cmp.Or(codeErr, valueErr)
 }
 
 func prepare(in *dynamov1.Prepare) (core.Message, error) {

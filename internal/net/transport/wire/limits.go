@@ -179,6 +179,9 @@ func stateSize(s core.GossipState) int {
 		m := &s.Members[i]
 		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.HomeID)
 		size += fieldBytes + len(m.Fill.WaitsFor)
+		if m.CacheLimits != "" {
+			size += fieldBytes + len(m.CacheLimits)
+		}
 		if m.Redis != (core.RedisOffer{}) {
 			size += 2*fieldBytes + len(m.Redis.Addr) + len(m.Redis.SentinelAddr) + 4*varintBytes
 		}

@@ -1,0 +1,174 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// maxDelayed limits the delayed replies of a shard. Further ones are sent at once.
+const maxDelayed = maxRequests
+
+// caches is the part of a Machine that enforces the size limits of databases.
+type caches struct {
+	cacheIndex   cacheIndex
+	cacheIndexer cacheIndexer
+	evictors     []*evictor      // one for each limited database
+	cacheState   core.CacheState // in the latest report
+	delayed      int             // replies
+}
+
+func newCaches(m *Machine) caches {
+	c := caches{cacheIndex: cacheIndex{m: m, limited: m.config.CacheLimits.Databases()}, cacheIndexer: cacheIndexer{m: m}}
+	c.cacheState = core.CacheCounting // as Control assumes until the first report
+	limited := slices.Collect(c.cacheIndex.limited.All())
+	for _, database := range limited {
+		c.evictors = append(c.evictors, &evictor{
+			sampler: newSampler(m, database, len(limited)), target: core.UnlimitedSpace, running: map[string]*eviction{}, window: minEvictions,
+		})
+	}
+	return c
+}
+
+// evictorOf returns the evictor of a database, or nil if it has no limit.
+func (m *Machine) evictorOf(database uint8) *evictor {
+	for _, e := range m.evictors {
+		if e.database == database {
+			return e
+		}
+	}
+	return nil
+}
+
+// SetCacheTargets applies core.View.Caches.
+func (m *Machine) SetCacheTargets(targets []core.CacheTarget) {
+	for _, e := range m.evictors {
+		e.target, e.delay = core.UnlimitedSpace, 0
+	}
+	for _, t := range targets {
+		if e := m.evictorOf(t.Database); e != nil {
+			e.target, e.delay = t.Bytes[m.config.Shard], t.Delay
+		}
+	}
+}
+
+// HasCacheReport reports whether the caches have changed since the latest call of TakeCacheReport.
+func (m *Machine) HasCacheReport() bool {
+	return len(m.evictors) > 0 && (m.cacheIndex.changed || m.cacheState != m.currentCacheState())
+}
+
+// TakeCacheReport returns what Control must know about the caches, or nil if they have not changed.
+func (m *Machine) TakeCacheReport() *core.CacheReport {
+	if !m.HasCacheReport() {
+		return nil
+	}
+	m.cacheIndex.changed = false
+	m.cacheState = m.currentCacheState()
+	return &core.CacheReport{State: m.cacheState, Partitions: len(m.cacheIndex.indexed), Usage: m.cacheIndex.usage}
+}
+
+func (m *Machine) currentCacheState() core.CacheState {
+	switch {
+	case m.view.ReadLayout() == nil:
+		return core.CacheCounting
+	case m.view.Guard == nil: // there are no guarded keys yet
+		return core.CacheActive
+	case m.view.Agreed < core.FormatRestarts:
+		return core.CacheUpgrading
+	case m.isCatchingUp():
+		return core.CacheCatchingUp
+	case len(m.cacheIndexer.left) > 0:
+		return core.CacheCounting
+	}
+	return core.CacheActive
+}
+
+// isCatchingUp reports whether this node has no vote, or has not repaired its keys since it was away.
+func (m *Machine) isCatchingUp() bool {
+	return m.disk().Instance == 0 || m.config.CompareInterval != 0 && m.catchUp.wasAway
+}
+
+// noteCacheRead records the read of a value.
+func (m *Machine) noteCacheRead(now core.Now, key core.GuardedKey, encodedState []byte) {
+	if e := m.evictorOf(key.Database()); e != nil && headOf(encodedState).value.Version != 0 {
+		e.noteUse(now, key)
+	}
+}
+
+// noteCacheWrite follows the change of a record whose state was old.
+func (m *Machine) noteCacheWrite(now core.Now, key core.GuardedKey, old []byte, r *record, out *core.Out) {
+	m.cacheIndex.update(now, key, old, r, out)
+	if e := m.evictorOf(key.Database()); e != nil {
+		e.noteWrite(key)
+	}
+}
+
+func (m *Machine) tickCaches(now core.Now, out *core.Out) {
+	m.cacheIndexer.tick(now, out)
+	for _, e := range m.evictors {
+		e.tick(now, out)
+	}
+}
+
+// nextCacheStep returns when tickCaches is due.
+func (m *Machine) nextCacheStep() time.Duration {
+	at := m.cacheIndexer.nextStep()
+	for _, e := range m.evictors {
+		at = min(at, e.nextStep())
+	}
+	return at
+}
+
+// delayFor returns by how much the client of a successful proposal should be slowed down.
+func (m *Machine) delayFor(p *proposal) time.Duration {
+	e := m.evictorOf(p.Key.Database())
+	switch {
+	case e == nil || p.Write == nil || p.code != core.CodeOK:
+		return 0
+	case p.Step == nil && p.Write.Value.Exists():
+		return e.delay
+	case p.Step.Is(core.CommitStep) && (p.Write.Value.Exists() || !p.Step.Writes):
+		// A transaction is slowed down once, when nobody can abort it any more. Readers of its held keys wait meanwhile.
+		return min(e.delay, transactionPatience/2)
+	}
+	return 0
+}
+
+// delayedReply slows a writer down by holding back the reply to a write that has succeeded. If the write itself waited, it could time out,
+// and it would take a place in the limiter that a request for another database needs.
+type delayedReply struct {
+	ticket
+	m       *Machine
+	request *core.Request
+	result  core.Result
+}
+
+// finishAt answers a client at a Mono, or at once if that is 0.
+func (m *Machine) finishAt(at time.Duration, q *core.Request, result core.Result, out *core.Out) {
+	if at == 0 || m.delayed >= maxDelayed {
+		m.finish(q, result, out)
+		return
+	}
+	m.delayed++
+	m.cacheIndex.usage[q.Guarded.Database].Delayed++
+	m.cacheIndex.changed = true
+	d := &delayedReply{m: m, request: q, result: result}
+	m.start(d)
+	m.wakeAt(&d.ticket, at)
+}
+
+func (d *delayedReply) wake(now core.Now, out *core.Out) {
+	d.request.Timing.Charge(now.Mono, core.CauseQueue)
+	d.abandon(out)
+}
+
+// abandon sends the reply at once.
+func (d *delayedReply) abandon(out *core.Out) {
+	d.m.delayed--
+	d.m.end(&d.ticket)
+	d.m.finish(d.request, d.result, out)
+}
+
+func (*delayedReply) deliver(core.Now, *core.Envelope, *core.Out)    {}
+func (*delayedReply) sendFailed(core.Now, *core.Envelope, *core.Out) {}

@@ -1,0 +1,197 @@
+package guarded
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+)
+
+const (
+	// A shard runs up to usualEvictions at a time for each cache, and urgentEvictions while writers are slowed down.
+	usualEvictions  = 16
+	urgentEvictions = 128
+	// It starts with minEvictions, and returns to that number while rounds are slow.
+	minEvictions = 1
+
+	// maxEvictingBytes limits their values, because each owner sends the value with its promise.
+	maxEvictingBytes = 2 << 20
+
+	// evictPause is the pause after a sample that has found nothing to evict, or after a round that has failed.
+	evictPause = 50 * time.Millisecond
+)
+
+// evictor shrinks one cache of a shard to the size that Control has asked for. Each owner evicts from all its partitions, so no node
+// must take over when another one fails, and the lowest limit among the owners applies.
+type evictor struct {
+	sampler
+	slot admission.Slot
+	next time.Duration // Mono, before which there is no step
+
+	sampleGate, victimGate core.PrefetchGate
+	hasBegun               bool // the latest sample has led to an eviction
+
+	target uint64        // bytes, or core.UnlimitedSpace
+	delay  time.Duration // as in core.CacheTarget
+
+	running      map[string]*eviction // by store key
+	runningBytes uint64
+	window       int // how many may run, judging by the duration of recent rounds
+}
+
+// eviction is the delete of one version of a key. A repeat finds another version or none, so it needs no serial, and leaves no outcome
+// that would keep the record from being erased.
+type eviction struct {
+	version uint64
+	removed bool // a round has removed the value from its next state
+}
+
+// evict removes the value if it has a version, and reports whether it did. stamp is an unused ballot.
+func (s *state) evict(version, stamp uint64) bool {
+	if s.hold != nil {
+		// A transaction has read the value, and may still commit a change of it. The evicted value would then come back.
+		return false
+	}
+	if s.value.Version != version {
+		// The evicting owner has missed a write, or the write has come since. That value is not the one that went unused.
+		return false
+	}
+	s.remove(stamp)
+	return true
+}
+
+// isIdle reports whether the evictor must wait for something other than time.
+func (e *evictor) isIdle() bool {
+	if !e.needsMore() {
+		return true
+	}
+	// An owner that has missed evictions overestimates the size, and would evict keys for which there is space.
+	return e.m.isCatchingUp()
+}
+
+// needsMore reports whether a further eviction should begin now.
+func (e *evictor) needsMore() bool {
+	size := e.m.cacheIndex.usage[e.database].Bytes
+	if size <= e.target || len(e.running) >= e.window || e.runningBytes >= maxEvictingBytes || e.m.view.Guard == nil {
+		return false
+	}
+	// The other owners see the same excess. If each of them evicted all of it, the cache would shrink too far.
+	owners := uint64(len(e.m.view.Guard.Live[0].Owners(0)))
+	return e.runningBytes*owners < size-e.target
+}
+
+// nextStep returns when tick is due.
+func (e *evictor) nextStep() time.Duration {
+	if e.isIdle() {
+		return core.Never
+	}
+	at := max(e.next, e.sampleGate.RetryAt(), e.victimGate.RetryAt())
+	if e.isBackground() {
+		at = max(at, e.m.pool.RetryAt(&e.slot))
+	}
+	return at
+}
+
+// isBackground reports whether the limits of background work apply. While writers are slowed down, clients wait for the evictions.
+func (e *evictor) isBackground() bool { return e.delay == 0 }
+
+// tick begins evictions, after it has taken a sample if necessary.
+func (e *evictor) tick(now core.Now, out *core.Out) {
+	m := e.m
+	if e.isIdle() || now.Mono < max(e.next, e.victimGate.RetryAt()) {
+		return
+	}
+	needsSample := len(e.victims) == 0
+	if needsSample && !e.sampleGate.Ready(out, e.prefetchSample) || e.isBackground() && !m.pool.MayStep(now.Mono, &e.slot) {
+		return
+	}
+	if needsSample {
+		e.sampleGate.Reset()
+		e.victimGate.Reset()
+		e.sample(now, out)
+		e.hasBegun = false
+	}
+	cost := admission.ItemCost
+	for len(e.victims) > 0 && e.needsMore() && e.victimGate.Ready(out, e.prefetchVictims) {
+		v := e.victims[0]
+		e.victims = e.victims[1:]
+		cost += e.begin(now, v, out)
+	}
+	if len(e.victims) == 0 && !e.hasBegun {
+		e.next = now.Mono + evictPause
+	}
+	if e.isBackground() {
+		m.pool.Charge(now.Mono, &e.slot, cost)
+		m.pool.Release(now.Mono, &e.slot)
+	}
+}
+
+// begin starts the round that evicts a victim, unless the key was used since the sample. It returns the cost of the round, or 0.
+func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
+	m, name := e.m, string(v.key.Data())
+	invariant.Require(v.key.Database() == e.database && e.database >= core.FirstCacheDatabase, "only keys of a limited database are evicted")
+	own, votes := m.load(v.key, out)
+	if !votes {
+		return 0
+	}
+	size := sizeOf(v.key, own.state)
+	if size.Keys == 0 { // usually another owner was faster; but an entry without a value must not be sampled for ever
+		putCacheIndex(core.CacheEntryKey(m.partitionOf(v.key), v.key), nil, out)
+		return 0
+	}
+	if e.isUsedSinceSample(v) {
+		return 0
+	}
+	ev := &eviction{version: headOf(own.state).value.Version}
+	p := &proposal{Propose: &core.Propose{Key: v.key}, deadline: now.Mono + peercall.AnswerTime, evicts: ev}
+	p.done = func(now core.Now, _ *core.GuardedValue) {
+		delete(e.running, name)
+		e.runningBytes -= size.Bytes
+		e.ended(now, p)
+	}
+	e.hasBegun = true
+	e.running[name] = ev
+	e.runningBytes += size.Bytes
+	m.propose(now, p, out)
+	return admission.MessageCost + int(size.Bytes)
+}
+
+// ended handles the result of an eviction.
+func (e *evictor) ended(now core.Now, p *proposal) {
+	e.adjustWindow(now, p)
+	if p.evicts.removed && isResult(p.code) {
+		e.m.cacheIndex.usage[e.database].Evictions++
+		e.m.cacheIndex.changed = true
+		return
+	}
+	// The key may be held, or this disk may be too full for its newer value. It must not be the victim of each further sample.
+	e.noteUse(now, p.Key)
+	if p.code != core.CodeNotFound {
+		e.next = now.Mono + evictPause
+	}
+}
+
+// adjustWindow allows one more eviction after a fast round, and half as many after a slow or failed one.
+func (e *evictor) adjustWindow(now core.Now, p *proposal) {
+	m := e.m
+	slowAbove := m.config.PeerTimeout + tripsPerRequest*m.longestTrip(m.partitionOf(p.Key))
+	switch {
+	case !isResult(p.code) || now.Mono-p.arrived > slowAbove:
+		// The owners are overloaded. With as many rounds as before, all would time out and be repeated, and so would those of clients.
+		e.window = max(e.window/2, minEvictions)
+	case e.isBackground():
+		e.window = min(e.window+1, usualEvictions)
+	default:
+		e.window = min(e.window+1, urgentEvictions)
+	}
+}
+
+// Evicting returns the version of a key that this shard is trying to evict, or 0. The simulator judges it as a conditional delete.
+func (m *Machine) Evicting(key core.GuardedKey) uint64 {
+	if e := m.evictorOf(key.Database()); e != nil && e.running[string(key.Data())] != nil {
+		return e.running[string(key.Data())].version
+	}
+	return 0
+}

@@ -1,0 +1,101 @@
+package guarded
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+const testCache = 2
+
+// newCache returns a cluster of a, b and c whose requests go to a database with a limit.
+func newCache(t *testing.T) *cluster {
+	t.Helper()
+	c := newCluster(t, "abc")
+	c.database = testCache
+	c.restartWithLimit("abc", 1<<20)
+	c.run("abc", time.Second)
+	return c
+}
+
+func (c *cluster) restartWithLimit(nodes string, limit uint64) {
+	c.limits[testCache] = limit
+	for _, name := range each(nodes) {
+		c.restart(name)
+	}
+}
+
+// setTarget does what Control does when the cache is too large.
+func (c *cluster) setTarget(name id.Node, bytes uint64, delay time.Duration) {
+	c.nodes[name].SetCacheTargets([]core.CacheTarget{{Database: testCache, Bytes: []uint64{bytes}, Delay: delay}})
+}
+
+// evictOnce lets the first of some nodes try one eviction. The others never hear of it.
+func (c *cluster) evictOnce(nodes string) {
+	name := id.Node(nodes[:1])
+	c.setTarget(name, c.usage(name).Bytes-1, 0)
+	c.step(name, c.nodes[name].Tick)
+	c.nodes[name].SetCacheTargets(nil)
+	c.Deliver(among(nodes))
+	c.run(nodes, 200*time.Millisecond)
+	c.Queue = nil
+}
+
+func (c *cluster) usage(name id.Node) core.CacheUsage {
+	return c.nodes[name].cacheIndex.usage[testCache]
+}
+
+func cacheEvictsNewer(t *testing.T) string {
+	c := newCache(t)
+	c.set("abc", value("old"))
+	c.set("bc", value("new"))
+	c.evictOnce("ab")
+	return c.mustRead("bc", "new")
+}
+
+func cacheEvictsLocally(t *testing.T) string {
+	c := newCache(t)
+	c.set("abc", value("old"))
+	c.set("ab", value("new"))
+	c.evictOnce("ab")
+	return c.mustRead("ca", missing)
+}
+
+// The eviction of x must wait for the transaction, which here is aborted and leaves x as it was.
+func cacheEvictsHeld(t *testing.T) string {
+	c := newCache(t)
+	c.at("x").set("abc", value("1"))
+	c.begin(incrementBoth).before(core.CommitStep)
+	c.evictOnce("bac")
+	return c.mustHave("1", missing)
+}
+
+// x is evicted after a transaction has read it, and a client sees that. The transaction must start again.
+func cacheKeepsStamp(t *testing.T) string {
+	c := newCache(t)
+	c.at("x").set("abc", value("7"))
+	slow := c.begin(incrementBoth).before(core.HoldStep)
+	c.evictOnce("bac")
+	evicted := c.at("x").mustRead("abc", missing)
+	slow.finish()
+	return cmp.Or(evicted, c.mustHave("1", "1"))
+}
+
+// Node c has missed the delete of y, so its cache looks too large.
+func cacheEvictsBehind(t *testing.T) string {
+	c := newCache(t)
+	c.at("x").set("abc", value("1"))
+	c.at("y").set("abc", value("1"))
+	c.at("y").set("ab", core.GuardedValue{})
+	c.compare = time.Minute
+	c.restart("c")
+	c.setTarget("c", c.usage("a").Bytes, 0)
+	c.run("abc", 10*time.Second)
+	kept := c.mustHave("1", missing)
+	c.setTarget("c", 0, 0)
+	c.run("abc", time.Second)
+	return cmp.Or(kept, c.mustHave(missing, missing))
+}

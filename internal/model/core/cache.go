@@ -1,0 +1,174 @@
+package core
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// FirstCacheDatabase is the lowest database that can have a size limit. A database with a limit is called a cache.
+	FirstCacheDatabase = 2
+
+	// MaxCacheDelay is the longest time by which a write is slowed down because writers outrun eviction.
+	MaxCacheDelay = 500 * time.Millisecond
+
+	// MaxCacheLimitsBytes is more than the length of any result of CacheLimits.String.
+	MaxCacheLimitsBytes = 512
+)
+
+// CacheLimits has a node's size limit for each database, in bytes. 0 means that the database has no limit.
+type CacheLimits [MaxDatabase + 1]uint64
+
+// Databases returns the databases that have a limit.
+func (l *CacheLimits) Databases() (limited Databases) {
+	for database := uint8(FirstCacheDatabase); database <= MaxDatabase; database++ {
+		if l[database] != 0 {
+			limited |= OnlyDatabase(database)
+		}
+	}
+	return limited
+}
+
+// String returns the exact limits in the syntax of the setting, such as "2=10GiB,3=500MiB". Equal limits give equal texts.
+func (l *CacheLimits) String() string {
+	var parts []string
+	for database := range l.Databases().All() {
+		size, units := l[database], []string{"B", "KiB", "MiB", "GiB", "TiB"}
+		base := uint64(1024)
+		if size%(1<<20) != 0 && size%1000 == 0 {
+			base, units = 1000, []string{"B", "kB", "MB", "GB", "TB"}
+		}
+		for size%base == 0 && len(units) > 1 {
+			size /= base
+			units = units[1:]
+		}
+		parts = append(parts, fmt.Sprintf("%d=%d%s", database, size, units[0]))
+	}
+	return strings.Join(parts, ",")
+}
+
+// CacheSize is what a partition, a shard or a node stores of one cache.
+type CacheSize struct {
+	Bytes, Keys uint64 // of the keys that have a value; Bytes counts their names and their data
+	Tombstones  uint64 // records of evicted, expired and deleted keys that are not erased yet
+}
+
+// Plus returns the sum of s and o.
+func (s CacheSize) Plus(o CacheSize) CacheSize {
+	return CacheSize{Bytes: s.Bytes + o.Bytes, Keys: s.Keys + o.Keys, Tombstones: s.Tombstones + o.Tombstones}
+}
+
+// Minus returns s without o. No count falls below 0.
+func (s CacheSize) Minus(o CacheSize) CacheSize {
+	return CacheSize{
+		Bytes: s.Bytes - min(s.Bytes, o.Bytes), Keys: s.Keys - min(s.Keys, o.Keys), Tombstones: s.Tombstones - min(s.Tombstones, o.Tombstones),
+	}
+}
+
+// CacheUsage is the size of a cache, with its counters since the start of the process.
+type CacheUsage struct {
+	CacheSize
+	Added     uint64 // bytes by which writes have made it grow
+	Evictions uint64 // that this node has led
+	Delayed   uint64 // writes of this node's clients that were slowed down
+}
+
+// Plus returns the sum of u and o.
+func (u CacheUsage) Plus(o CacheUsage) CacheUsage {
+	return CacheUsage{
+		CacheSize: u.CacheSize.Plus(o.CacheSize), Added: u.Added + o.Added, Evictions: u.Evictions + o.Evictions, Delayed: u.Delayed + o.Delayed,
+	}
+}
+
+// CacheState says whether a shard enforces the limits. A node has the highest state of its shards.
+type CacheState uint8
+
+// The states.
+const (
+	CacheActive     CacheState = iota
+	CacheCounting              // some partitions are not indexed yet, so the sizes are too low
+	CacheCatchingUp            // the node may have missed writes, and evicts nothing
+	CacheUpgrading             // the members have not agreed on FormatRestarts, so nothing is counted or evicted
+)
+
+// String returns the name of the state, as in the status.
+func (s CacheState) String() string {
+	return [...]string{"active", "counting", "catching_up", "upgrading"}[s]
+}
+
+// CacheReport is what a shard tells Control about its caches.
+type CacheReport struct {
+	State      CacheState
+	Partitions int // that Usage covers
+	Usage      [MaxDatabase + 1]CacheUsage
+}
+
+// CacheTarget tells the shards how far to shrink a cache that exceeds its limit. It is immutable.
+type CacheTarget struct {
+	Database uint8
+	Bytes    []uint64      // by shard; UnlimitedSpace if the shard need not evict
+	Delay    time.Duration // for each write, at most MaxCacheDelay; 0: eviction keeps up
+}
+
+// CacheStatus describes a cache at one node.
+type CacheStatus struct {
+	CacheUsage
+	Database uint8
+	State    CacheState
+	Limit    uint64        // the configured one
+	Allowed  uint64        // Limit, or less while the disk is low on space
+	Delay    time.Duration // as in CacheTarget
+}
+
+// The cache index has a tally for each partition, and a small entry for each value in a cache. Package guarded keeps it. The store key
+// of an entry has the partition, the database and the store key of the value's record.
+
+// cacheEntryHeaderBytes is the length of an entry's store key without that of its record.
+const cacheEntryHeaderBytes = 1 + 4 + 1
+
+// CacheTallyKey returns the store key of the sizes of the caches in a partition.
+func CacheTallyKey(p ring.Partition) []byte {
+	return binary.BigEndian.AppendUint32([]byte{prefixCacheTally}, uint32(p))
+}
+
+// AllCacheTallies returns the range [from, to) of all tallies of the cache index.
+func AllCacheTallies() (from, to []byte) {
+	return []byte{prefixCacheTally}, []byte{prefixCacheTally + 1}
+}
+
+// CacheEntryKey returns the store key of a key's entry in the cache index.
+func CacheEntryKey(p ring.Partition, key GuardedKey) []byte {
+	return append(cacheEntryHeader(p, key.Database(), len(key.data)), key.data...)
+}
+
+// CacheEntryRange returns the range [from, to) of a partition's entries for the databases first to last, both included.
+func CacheEntryRange(p ring.Partition, first, last uint8) (from, to []byte) {
+	return cacheEntryHeader(p, first, 0), cacheEntryHeader(p, last+1, 0)
+}
+
+func cacheEntryHeader(p ring.Partition, database uint8, more int) []byte {
+	b := append(make([]byte, 0, cacheEntryHeaderBytes+more), prefixCacheEntry)
+	return append(binary.BigEndian.AppendUint32(b, uint32(p)), database)
+}
+
+// ParseCacheIndexKey returns the partition of a tally or an entry, and the key of an entry. ok is false for other store keys.
+func ParseCacheIndexKey(storeKey []byte) (p ring.Partition, key GuardedKey, ok bool) {
+	switch {
+	case len(storeKey) == 1+4 && storeKey[0] == prefixCacheTally:
+	case len(storeKey) > cacheEntryHeaderBytes && storeKey[0] == prefixCacheEntry && IsGuardedKey(storeKey[cacheEntryHeaderBytes:]):
+		key = GuardedKeyAt(storeKey[cacheEntryHeaderBytes:])
+	default:
+		return 0, key, false
+	}
+	return ring.Partition(binary.BigEndian.Uint32(storeKey[1:])), key, true
+}
+
+// IsCacheIndexKey reports whether a store key is that of a tally or an entry of the cache index.
+func IsCacheIndexKey(storeKey []byte) bool {
+	_, _, ok := ParseCacheIndexKey(storeKey)
+	return ok
+}

@@ -1,0 +1,93 @@
+package nodestatus
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
+)
+
+// Cache describes a database with a size limit at one node.
+type Cache struct {
+	Database int `json:"database"` // 2 to 15
+	// State is active, counting (the size is still too low), catching_up (only the other owners evict) or upgrading (nothing is
+	// evicted until the upgrade from release 0.7 or earlier is complete).
+	State        string `json:"state"`
+	Bytes        uint64 `json:"bytes"`         // of the keys and values that the node stores
+	LimitBytes   uint64 `json:"limit_bytes"`   // from --cache-limit
+	AllowedBytes uint64 `json:"allowed_bytes"` // the limit, or less while the disk is low on space
+	Keys         uint64 `json:"keys"`          // that the node stores
+	// Tombstones counts the small records that evicted, expired and deleted keys have left. They stay while an owner is down.
+	Tombstones uint64 `json:"tombstones"`
+	Evictions  uint64 `json:"evictions"` // keys that this node has evicted from all their owners since its start
+	// DelayedWrites counts the writes of this node's clients that were slowed down since its start.
+	DelayedWrites uint64 `json:"delayed_writes"`
+	// WriteDelay is the time by which each write is slowed down at present, in milliseconds.
+	WriteDelay float64 `json:"write_delay_ms"`
+}
+
+// String returns the line for dynamo status.
+func (c *Cache) String() string {
+	return fmt.Sprintf("cache in database %d: %s of %s, %s, %s by this node",
+		c.Database, space.Size(c.Bytes), space.Size(c.LimitBytes), plural(c.Keys, "key"), plural(c.Evictions, "eviction"))
+}
+
+func cachesOf(st *core.ClusterStatus) (caches []Cache) {
+	for _, c := range st.Caches {
+		caches = append(caches, Cache{
+			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,
+			Tombstones: c.Tombstones, Evictions: c.Evictions, DelayedWrites: c.Delayed, WriteDelay: float64(c.Delay) / float64(time.Millisecond),
+		})
+	}
+	return caches
+}
+
+// cacheLimitsOf returns the limits of each live member, or nil if they all have the same ones.
+func cacheLimitsOf(st *core.ClusterStatus) map[string]string {
+	limits, distinct := map[string]string{}, map[string]bool{}
+	for i := range st.Members {
+		// A record without a stamp comes from this node's disk, which does not store limits.
+		if m := &st.Members[i]; m.Status != core.Dead && m.State != core.Left && !m.Stamp.IsZero() {
+			limits[string(m.ID)] = m.CacheLimits
+			distinct[m.CacheLimits] = true
+		}
+	}
+	if len(distinct) < 2 {
+		return nil
+	}
+	return limits
+}
+
+// addCaches adds the notes about databases with size limits.
+func (n *noteList) addCaches(st *Status) {
+	n.when(len(st.DifferentCacheLimits) > 0, "the nodes have different values of --cache-limit, and the lowest limit among a key's owners applies: %s",
+		describeCacheLimits(st.DifferentCacheLimits))
+	hasDeadOwner := slices.ContainsFunc(st.Members, func(m Member) bool { return m.Status == "dead" && m.Partitions > 0 })
+	for _, c := range st.Caches {
+		n.when(c.State == core.CacheUpgrading.String(), "the limit of database %d does not apply until the upgrade of all nodes is complete", c.Database)
+		n.when(c.State == core.CacheCounting.String(), "this node is still measuring the size of database %d", c.Database)
+		n.when(c.AllowedBytes < c.LimitBytes, "this node limits database %d to %s, because its disk is low on space", c.Database, space.Size(c.AllowedBytes))
+		n.when(c.WriteDelay >= 1, "writes to database %d are slowed down by %.0f ms, because they outrun eviction", c.Database, c.WriteDelay)
+		n.when(hasDeadOwner && c.Tombstones > 0, "database %d has %s of evicted or deleted keys; their number grows until the dead nodes return or are removed",
+			c.Database, plural(c.Tombstones, "tombstone"))
+	}
+}
+
+// describeCacheLimits groups the nodes by their limits, as in "2=1GiB at n1, n2; none at n3".
+func describeCacheLimits(limits map[string]string) string {
+	nodes := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(limits)) {
+		text := cmp.Or(limits[node], "none")
+		nodes[text] = append(nodes[text], node)
+	}
+	var groups []string
+	for _, text := range slices.Sorted(maps.Keys(nodes)) {
+		groups = append(groups, text+" at "+strings.Join(nodes[text], ", "))
+	}
+	return strings.Join(groups, "; ")
+}

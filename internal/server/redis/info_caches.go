@@ -1,0 +1,33 @@
+package redis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// evictionPolicy returns Redis' name for the policy of a database. Job queues check it, and warn if their keys can be evicted.
+func evictionPolicy(caches []core.CacheStatus, database uint8) string {
+	if slices.ContainsFunc(caches, func(c core.CacheStatus) bool { return c.Database == database }) {
+		return "allkeys-lru"
+	}
+	return "noeviction"
+}
+
+func countEvictions(caches []core.CacheStatus) (n uint64) {
+	for _, c := range caches {
+		n += c.Evictions
+	}
+	return n
+}
+
+// describeCaches returns a line of INFO for each database with a size limit.
+func describeCaches(caches []core.CacheStatus) string {
+	var lines strings.Builder
+	for _, c := range caches {
+		fmt.Fprintf(&lines, "cache_db%d:bytes=%d,limit=%d,keys=%d,evicted_keys=%d,tombstones=%d\n", c.Database, c.Bytes, c.Limit, c.Keys, c.Evictions, c.Tombstones)
+	}
+	return lines.String()
+}
