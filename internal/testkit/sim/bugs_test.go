@@ -135,6 +135,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.GuardedEndUnstored, bug.GuardedWrongClock, bug.GuardedYoungDisk, bug.GuardedVoteEarly, bug.GuardedWallTTL,
 		bug.GuardedForgetPromise, bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
 		bug.GuardedListVolatile, bug.GuardedCopyDecides,
+		bug.CacheEvictsNewer, bug.CacheEvictsHeld, bug.CacheEvictsLocally, bug.CacheKeepsStamp, bug.CacheEvictsBehind,
 	}
 	source, err := os.ReadFile("../bug/bug.go")
 	if err != nil {
@@ -156,6 +157,12 @@ func TestSeededBugs(t *testing.T) {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithGuarded)
+		})
+	}
+	for _, s := range cacheBugs() {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, withCaches)
 		})
 	}
 	for _, s := range damage {
@@ -245,6 +252,13 @@ func guardedBugs() []seeded {
 		{bug.GuardedListUndecided, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
+	}
+}
+
+// cacheBugs returns the bugs that runs with evictions must find. They have scenarios, too.
+func cacheBugs() []seeded {
+	return []seeded{
+		{bug.CacheEvictsLocally, 20, []string{"linearizable"}, nil},
 	}
 }
 

@@ -20,6 +20,8 @@ type GuardedPlan struct {
 	// Resizes, which the checkers of ordinary keys do not allow for.
 	Alone   bool
 	Resizes []time.Duration
+	// CacheLimits are the usual limits of the nodes; see WithCaches.
+	CacheLimits core.CacheLimits
 }
 
 // GuardedStats counts what has happened to guarded keys.
@@ -34,6 +36,8 @@ type GuardedStats struct {
 	Expired                   uint64 // locks that a client has got after the holder had not released them
 	Guards, Renewed           uint64
 	ProvenCopies              uint64 // restored disks of whose lost votes a running peer has known
+	Evictions                 uint64 // versions that an owner has tried to evict
+	Delayed                   uint64 // forwarded writes that were slowed down
 	Redis                     RedisStats
 	Work                      core.GuardedCounters
 }
@@ -42,9 +46,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds, %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
-		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies)
+		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
+		s.Evictions, s.Delayed)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -88,6 +93,8 @@ type guardedRun struct {
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	disks   guardedDisks
+
+	evictions map[string][]eviction // by store key, the oldest first
 
 	generation int // counts the calls of replaceKeys, so that new keys have new names
 }
@@ -143,6 +150,7 @@ type guardedCall struct {
 
 func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
+	g.evictions = map[string][]eviction{}
 	for i := range w.plan.Guarded.Clients {
 		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]core.GuardedValue{}})
 	}
@@ -309,6 +317,7 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) 
 func (g *guardedRun) observe(e event) {
 	if e, ok := e.(sent); ok {
 		g.noteSend(e.by, e.envelope)
+		g.noteEviction(e)
 	}
 }
 

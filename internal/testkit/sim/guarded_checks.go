@@ -288,6 +288,7 @@ func (g *guardedRun) checkEnd() {
 		w.runUntil(w.now + time.Second)
 	}
 	g.checkCopies()
+	g.checkCaches()
 	for _, op := range []core.Op{core.OpGuardedGet, core.OpGuardedWrite} {
 		for _, k := range slices.Concat(g.retired, g.keys) {
 			if !g.mustSucceed(k, op) {

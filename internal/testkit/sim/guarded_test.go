@@ -3,12 +3,23 @@ package sim_test
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
 // TestGuardedKeys runs clusters with guarded keys. make sim-long GUARDED=true runs more.
 func TestGuardedKeys(t *testing.T) {
 	if s := runFeature(t, 8, (*sim.Plan).WithGuarded).Guarded; s.Won == 0 || s.Lost == 0 || s.Reads == 0 {
+		t.Errorf("too little has happened: %v", &s)
+	}
+}
+
+func withCaches(p *sim.Plan) *sim.Plan { return p.WithGuarded().WithCaches() }
+
+// TestEvictions runs clusters that evict guarded keys.
+func TestEvictions(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 1, withCaches).Guarded; s.Evictions == 0 {
 		t.Errorf("too little has happened: %v", &s)
 	}
 }
@@ -20,6 +31,7 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"reads": s.Reads, "lists": s.Lists, "wins": s.Won, "losses": s.Lost, "unknown outcomes that were accepted": s.TookEffect,
 		"refusals": s.Refused, "conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
+		"evictions": s.Evictions, "delayed writes": s.Delayed,
 		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,
 		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
 		"large transactions": s.Redis.Large, "interrupted attempts": s.Redis.Interrupted, "transactions that had to succeed": s.Redis.Contended,

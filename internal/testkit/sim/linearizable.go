@@ -21,6 +21,8 @@ type register struct {
 	expires int64
 	lasts   time.Duration // until when a value with a TTL lasts at least; 0: it has none
 	over    bool          // the history has ended, and writes with an unknown outcome have no effect any more
+
+	evictable time.Duration // from when an eviction may delete the value; 0: no owner has tried to evict it
 }
 
 // effect is what a request has done to the register, or seen of it. It takes place between from and until.
@@ -30,6 +32,7 @@ type effect struct {
 	seen        core.GuardedValue
 	versions    []uint64 // that a write may have, ascending
 	from, until time.Duration
+	evictable   time.Duration // of a write: as in register
 }
 
 type effectKind uint8
@@ -46,6 +49,7 @@ const (
 func (g *guardedRun) judge(k *guardedKey) {
 	var history []porcupine.Operation
 	for _, e := range g.effectsOf(k) {
+		e.evictable = g.firstEviction(k.key(), func(ev eviction) bool { return slices.Contains(e.versions, ev.version) })
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
 	// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
@@ -68,6 +72,12 @@ func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, sla
 			}
 			if next, ok := r.apply(&e, slack); ok && steps < maxJudgeSteps {
 				states = append(states, next)
+			}
+			if r.evictable != 0 && r.evictable <= e.until && steps < maxJudgeSteps {
+				deleted := register{version: r.version, over: r.over}
+				if next, ok := deleted.apply(&e, slack); ok {
+					states = append(states, next)
+				}
 			}
 			if e.kind == mayWin && steps < maxJudgeSteps {
 				states = append(states, state)
@@ -181,7 +191,7 @@ func (r register) step(e *effect) (register, bool) {
 	if i < 0 {
 		return r, false
 	}
-	next := register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires}
+	next := register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires, evictable: e.evictable}
 	if e.call.onlyExpiry {
 		next.data = r.data
 	}

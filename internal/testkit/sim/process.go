@@ -268,6 +268,9 @@ func (w *world) options(p *process) node.Options {
 	c.R, c.W, c.MinR, c.MinW, c.Strict = w.plan.R, w.plan.W, w.plan.MinR, w.plan.MinW, w.plan.Strict
 	c.RepairBytes, c.PeerTimeout = w.plan.RepairBytes, w.plan.PeerTimeout
 	c.DigestBytes = int(w.plan.Seed % 2) // in half of the runs all reads use digests
+	if withGuarded && w.plan.Guarded != nil {
+		o.CacheLimits = w.plan.cacheLimitsOf(p)
+	}
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
 		o.Seeds = w.seedsOf(p)
 	}

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -106,6 +107,7 @@ type redisKey struct {
 	kind    redisKind // for which most of its commands are
 	latest  string    // the value of the latest SET
 	calls   []*redisCall
+	cache   uint8 // its database, if that has a limit; otherwise 0
 
 	clients, unknown, watches int
 	retiredAt                 time.Duration // see guardedKey
@@ -135,6 +137,9 @@ type redisCall struct {
 	began, ended time.Duration // ended is 0 while the client waits
 	outcome      redisOutcome
 	replies      []string // one for each command; none if the transaction was aborted
+
+	// evictable has for each member when the first eviction began that may concern a value of this call; 0: there is none.
+	evictable [redisMembers]time.Duration
 }
 
 type redisOutcome uint8
@@ -215,6 +220,9 @@ func (r *redisRun) chooseKey() *redisKey {
 		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet, redisSorted)}
 		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
 		r.keys[i].pace.timeout = defaultRequest
+		if r.w.plan.hasCaches() {
+			r.keys[i].cache = pick[uint8](r.rng, 0, redisCache, redisCache)
+		}
 		r.all = append(r.all, r.keys[i])
 	}
 	return r.keys[i]
@@ -329,7 +337,7 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
-	job := &batch.Job{Command: r.parse(k, call), Database: core.DefaultDatabase, Patient: r.rng.IntN(2) == 0}
+	job := &batch.Job{Command: r.parse(k, call), Database: cmp.Or(k.cache, core.DefaultDatabase), Patient: r.rng.IntN(2) == 0}
 	job.Connection = core.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
@@ -515,6 +523,7 @@ func (r *redisRun) checkEnd() {
 				return
 			}
 		}
+		r.noteEvictions(k)
 		if err := k.judge(); err != nil {
 			r.w.fail("redis", "%v", err)
 		}
@@ -523,6 +532,20 @@ func (r *redisRun) checkEnd() {
 	for _, c := range r.crowds {
 		if !r.checkCrowd(c) {
 			return
+		}
+	}
+}
+
+// noteEvictions tells the calls of a key which evictions may have deleted their values. Redis clients see no versions, but an owner
+// can only choose a value whose write has begun.
+func (r *redisRun) noteEvictions(k *redisKey) {
+	if k.cache == 0 {
+		return
+	}
+	for i := range k.members {
+		key := core.NewGuardedKey(k.cache, core.NewKey(k.member(i)))
+		for _, call := range k.calls {
+			call.evictable[i] = r.w.guarded.firstEviction(key, func(e eviction) bool { return e.began >= call.began })
 		}
 	}
 }

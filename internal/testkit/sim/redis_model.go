@@ -13,6 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -50,6 +51,8 @@ type redisModel struct {
 	// These have a bit for each WATCH whose transaction has not come yet.
 	unchanged uint64 // it has found the present value
 	missing   uint64 // it has found no value, and does not notice one that is gone again
+
+	evictable time.Duration // from when an eviction may delete the value; 0: never
 }
 
 type redisValue struct {
@@ -105,15 +108,16 @@ func (c *redisCall) uses(member int) bool {
 		slices.ContainsFunc(c.commands, func(command redisCommand) bool { return command.on == member || command.other == member })
 }
 
-// next returns the states that a call can leave: each of its values may have expired before it, or not.
+// next returns the states that a call can leave: each of its values may have expired or been evicted before it, or not.
 func (s redisStore) next(call *redisCall) (states []any) {
 	before := []redisStore{s}
 	for i, m := range s.keys {
-		if m.lasts == 0 || !call.uses(i) {
+		gone := m.goneFrom()
+		if gone > call.ended || gone == core.Never || !call.uses(i) {
 			continue
 		}
 		for _, expired := range before {
-			expired.notBefore = max(expired.notBefore, m.lasts, m.reported)
+			expired.notBefore = max(expired.notBefore, gone)
 			expired.keys[i].remove()
 			before = append(before, expired)
 		}
@@ -125,11 +129,33 @@ func (s redisStore) next(call *redisCall) (states []any) {
 		if s.notBefore > call.ended {
 			continue
 		}
+		old := s.keys
 		if replies := s.call(call); call.outcome == redisUnknown || slices.Equal(replies, call.replies) {
+			s.noteNewValues(&old, call)
 			states = append(states, s)
 		}
 	}
 	return states
+}
+
+// goneFrom returns the earliest time at which the value may disappear without a command, or core.Never.
+func (m *redisModel) goneFrom() time.Duration {
+	at := cmp.Or(m.evictable, core.Never)
+	if m.lasts != 0 {
+		at = min(at, max(m.lasts, m.reported))
+	}
+	return at
+}
+
+// noteNewValues protects the values that a call has changed from the evictions that began before it.
+func (s *redisStore) noteNewValues(old *[redisMembers]redisModel, call *redisCall) {
+	for i := range s.keys {
+		m := &s.keys[i]
+		isNew := m.kind != old[i].kind || m.text != old[i].text || m.fields != old[i].fields
+		if m.kind != redisMissing && (isNew || m.evictable == 0 && call.uses(i)) { // the call may have deleted and rewritten it
+			m.evictable = call.evictable[i]
+		}
+	}
 }
 
 // call executes a call, and returns its replies.
@@ -319,7 +345,7 @@ func (m *redisModel) list() string {
 	return fmt.Sprint(words)
 }
 
-func (m *redisModel) remove() { m.redisValue, m.unchanged = redisValue{}, 0 }
+func (m *redisModel) remove() { *m = redisModel{missing: m.missing} }
 
 func (m *redisModel) isNot(kind redisKind) bool { return m.kind != redisMissing && m.kind != kind }
 

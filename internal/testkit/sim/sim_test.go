@@ -32,6 +32,7 @@ var (
 	// Otherwise only some seeds have these features.
 	dividedFlag      = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
+	cachesFlag       = flag.Bool("sim.caches", false, "whether all clusters of TestSeed and TestHours have guarded keys, and evict some")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	absenteesFlag    = flag.Bool("sim.absentees", false, "whether new disks join through outdated members in all clusters of TestSeed and TestHours that allow it")
@@ -103,13 +104,14 @@ func newPlan(seed uint64) *sim.Plan {
 		{*restoresFlag, 0.15, plan.WithRestores},
 		{sim.RowsInScenarios, 0.15, plan.WithRows},
 		{*damageFlag, 0, plan.WithDamage},
-		{*guardedFlag, 0.15, plan.WithGuarded},
+		{*guardedFlag || *cachesFlag, 0.15, plan.WithGuarded},
 		{*applicationsFlag, 0.5, plan.WithApplications},
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
 		{*transactionsFlag, 0.3, plan.WithTransactions},
 		{*shutdownsFlag, 0.5, plan.WithShutdowns},
 		{*oldPairsFlag, 0.3, plan.WithOldPairs},
+		{*cachesFlag, 0.5, plan.WithCaches},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()
