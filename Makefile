@@ -172,6 +172,11 @@ redis-load: build ## measure rate limiters and a lock with 150 callers, beside R
 	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && REDIS_CLIENTS=$$clients REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 30m -run '^TestLoad$$/$(BENCH)' -load.time=5s
 
+.PHONY: cache-check
+cache-check: build ## overfill a limited database on small disks, and compare its hit rate with Redis 7.2: make cache-check BENCH=HitRate
+	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \
+		$(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -timeout 30m -run '^TestCache.*$(BENCH)' -cache.check
+
 .PHONY: openapi-check
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1
 	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
