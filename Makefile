@@ -122,10 +122,6 @@ drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a 
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
 	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
 
-.PHONY: refill
-refill: ## measure how fast an empty disk is refilled, against the release b90881a7: make refill KEYS=1000000
-	@$(GO) test -tags long,upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
-
 .PHONY: aging
 aging: ## age a cluster by 1,000 rolling restarts and 100 replaced nodes in virtual time, and print what has grown
 	@$(GO) test -tags long -vet=off -count=1 -v -timeout 1h ./test/library -run '^TestVirtualAging$$' -aging.restarts 1000

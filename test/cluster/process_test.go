@@ -50,9 +50,7 @@ func mustBinary(tb testing.TB) string {
 
 func TestMain(m *testing.M) {
 	code, err := 0, error(nil)
-	if spec := os.Getenv(nodeEnv); spec != "" {
-		err = workerMain(spec, os.Stdin, os.Stdout)
-	} else if command, ok := ownCommands[filepath.Base(os.Args[0])]; ok {
+	if command, ok := ownCommands[filepath.Base(os.Args[0])]; ok {
 		err = command(os.Args[1:], os.Stdin, os.Stdout)
 	} else {
 		code, err = runTests(m)
