@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	remote "github.com/dynamo-kv/dynamo/client"
@@ -32,71 +31,40 @@ func newClient(t *testing.T, nodes ...*process) *remote.Client {
 	return c
 }
 
-// load is a load of callers that add elements to shared keys through a client, until it is
-// stopped.
-type load struct {
-	t       *testing.T
-	c       *remote.Client
-	stop    chan struct{}
-	end     func()
-	done    atomic.Int64 // number of successful updates
-	callers sync.WaitGroup
+// updateLoad adds elements to shared keys through a client.
+type updateLoad struct {
+	*load
+	c *remote.Client
 
 	mu    sync.Mutex
 	added map[string][]string // acknowledged elements by key
 }
 
-const loadKeys = 64
-
-func startLoad(t *testing.T, c *remote.Client, callers int) *load {
-	t.Helper()
-	l := &load{t: t, c: c, stop: make(chan struct{}), added: map[string][]string{}}
-	for i := range callers {
-		l.callers.Go(func() { l.run(i) })
-	}
-	l.end = sync.OnceFunc(func() {
-		close(l.stop)
-		l.callers.Wait()
-	})
-	t.Cleanup(l.end) // after a failure
+func startUpdates(t *testing.T, c *remote.Client) *updateLoad {
+	const callers = 8
+	l := &updateLoad{c: c, added: map[string][]string{}}
+	l.load = startLoad(t, callers, 0, l.add)
 	return l
 }
 
-func (l *load) run(caller int) {
-	for i := 0; ; i++ {
-		select {
-		case <-l.stop:
-			return
-		default:
-		}
-		key, element := fmt.Sprint("set-", (caller+i)%loadKeys), fmt.Sprintf("%d.%d", caller, i)
-		_, err := l.c.Update(context.Background(), key, func(siblings []remote.Version) ([]byte, error) {
-			siblings = append(siblings, remote.Version{Data: []byte(element)})
-			return remote.Union(" ")(siblings)
-		})
-		if err != nil {
-			l.t.Errorf("update of %s: %v", key, err)
-			return
-		}
-		l.done.Add(1)
-		l.mu.Lock()
-		l.added[key] = append(l.added[key], element)
-		l.mu.Unlock()
-	}
-}
-
-// await waits for that many more successful updates.
-func (l *load) await(more int64) {
-	l.t.Helper()
-	goal := l.done.Load() + more
-	until(l.t, fmt.Sprint(more, " more updates"), func() error {
-		left := goal - l.done.Load()
-		return unless(l.t.Failed() || left <= 0, "%d are left", left)
+func (l *updateLoad) add(caller, n int) error {
+	const keys = 64
+	key, element := fmt.Sprint("set-", (caller+n)%keys), fmt.Sprintf("%d.%d", caller, n)
+	_, err := l.c.Update(context.Background(), key, func(siblings []remote.Version) ([]byte, error) {
+		siblings = append(siblings, remote.Version{Data: []byte(element)})
+		return remote.Union(" ")(siblings)
 	})
+	if err != nil {
+		return keyError(key, err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.added[key] = append(l.added[key], element)
+	return nil
 }
 
 // check stops the load and checks that the keys have all acknowledged elements.
-func (l *load) check() {
+func (l *updateLoad) check() {
 	l.t.Helper()
 	l.end()
 	for key, added := range l.added {
@@ -121,15 +89,15 @@ func (l *load) check() {
 func TestClientSurvivesKilledNodes(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
-	l := startLoad(t, newClient(t, nodes[0]), 8)
-	l.await(200)
+	l := startUpdates(t, newClient(t, nodes[0]))
+	l.awaitRequests(200)
 	nodes[0].kill() // the client also watches the topology there
-	l.await(1000)
+	l.awaitRequests(1000)
 	nodes[0].restart()
 	awaitSettled(nodes)
-	l.await(200)
+	l.awaitRequests(200)
 	nodes[1].kill()
-	l.await(1000)
+	l.awaitRequests(1000)
 	l.check()
 }
 
@@ -139,11 +107,11 @@ func TestClientSurvivesKilledNodes(t *testing.T) {
 func TestClientSkipsStoppedNode(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
-	l := startLoad(t, newClient(t, nodes[0]), 8)
-	l.await(200)
+	l := startUpdates(t, newClient(t, nodes[0]))
+	l.awaitRequests(200)
 	suspendAll(t, nodes[1:2])
-	l.await(1000)
+	l.awaitRequests(1000)
 	resumeAll(t, nodes[1:2])
-	l.await(200)
+	l.awaitRequests(200)
 	l.check()
 }

@@ -40,7 +40,7 @@ func TestDrainDatacentre(t *testing.T) {
 		_, err := eu[0].try(".", "dynamo get key-0-99")
 		return err
 	})
-	load.stop()
+	load.end()
 
 	us[2].kill()
 	us[2].restart()

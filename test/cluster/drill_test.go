@@ -116,19 +116,13 @@ func (d *drill) open(nodes []*process) {
 func (d *drill) startShoppers() {
 	d.items = map[string]cartItem{}
 	d.open(d.nodes)
-	var shoppers sync.WaitGroup
-	d.t.Cleanup(shoppers.Wait)
-	for cart := range drillCarts {
-		shoppers.Go(func() {
-			for due := time.Tick(shopperPause); d.t.Context().Err() == nil; <-due {
-				for try := range 6 {
-					if d.add(cart, 3*(cart%2)+cart%3+try) {
-						break
-					}
-				}
+	repeat(d.t, drillCarts, shopperPause, func(cart, _ int) {
+		for try := range 6 {
+			if d.add(cart, 3*(cart%2)+cart%3+try) {
+				break
 			}
-		})
-	}
+		}
+	})
 	d.shopFor(time.Second)
 }
 

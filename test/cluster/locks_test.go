@@ -50,30 +50,24 @@ func startLockers(t *testing.T, nodes []*process, dial func(context.Context, str
 	})
 	t.Cleanup(l.client.Close)
 	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	for caller := range lockCallers {
-		running.Go(func() { l.run(ctx, caller) })
-	}
+	stop := repeat(t, lockCallers, 0, func(caller, n int) { l.step(ctx, caller, n) })
 	l.stop = func() {
 		cancel()
-		running.Wait()
+		stop()
 	}
-	t.Cleanup(l.stop) // after a failure
 	l.awaitWork("all nodes work")
 	return l
 }
 
 func (l *lockers) now() time.Duration { return time.Since(l.start) }
 
-func (l *lockers) run(ctx context.Context, caller int) {
-	for n := 0; ctx.Err() == nil; n++ {
-		lock := rand.N(lockCount)
-		a := l.try(ctx, l.client.Guarded(fmt.Sprint("lock-", lock)), fmt.Sprintf("%d.%d", caller, n))
-		l.mu.Lock()
-		l.tries[lock] = append(l.tries[lock], a)
-		l.mu.Unlock()
-		time.Sleep(rand.N(lockPause)) // real time: the rate of the load
-	}
+func (l *lockers) step(ctx context.Context, caller, n int) {
+	lock := rand.N(lockCount)
+	a := l.try(ctx, l.client.Guarded(fmt.Sprint("lock-", lock)), fmt.Sprintf("%d.%d", caller, n))
+	l.mu.Lock()
+	l.tries[lock] = append(l.tries[lock], a)
+	l.mu.Unlock()
+	time.Sleep(rand.N(lockPause)) // real time: the rate of the load
 }
 
 // try takes a lock, holds it for a moment and releases it. Some holders let it expire instead, as if they had crashed.

@@ -98,23 +98,11 @@ type caller struct {
 // work starts clients. The returned function waits until they have done every kind of operation,
 // and stops them.
 func (m *machines) work() (stop func()) {
-	end := make(chan struct{})
-	var running sync.WaitGroup
-	for i := range tier3Clients {
-		c := m.caller(i)
-		running.Go(func() {
-			tick := time.NewTicker(clientPause)
-			defer tick.Stop()
-			for {
-				select {
-				case <-tick.C:
-					c.act()
-				case <-end:
-					return
-				}
-			}
-		})
+	var callers [tier3Clients]*caller
+	for i := range callers {
+		callers[i] = m.caller(i)
 	}
+	end := repeat(m.t, len(callers), clientPause, func(i, _ int) { callers[i].act() })
 	return func() {
 		until(m.t, "operations of every kind", func() error {
 			m.mu.Lock()
@@ -123,8 +111,7 @@ func (m *machines) work() (stop func()) {
 			tally.StrictReads = 1 // only counted by the check at the end
 			return unless(tally.Missing() == "", "%s", tally.Missing())
 		})
-		close(end)
-		running.Wait()
+		end()
 	}
 }
 

@@ -21,7 +21,7 @@ type refilled struct {
 	t       *testing.T
 	nodes   []*process
 	through *balanced
-	load    *steady
+	load    *load
 }
 
 const refillKeys = 300

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,106 +19,29 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 )
 
-// steady is a steady load. Each caller writes its own keys and reads them again, so each read has
-// one right answer. No request may fail.
-type steady struct {
-	t       *testing.T
-	stop    chan struct{}
-	callers sync.WaitGroup
-
-	mu    sync.Mutex
-	times []time.Duration // of all requests since the last call of p99
-	wrong int
-}
-
 // store is how a caller reads and writes.
 type store interface {
 	put(key, value string) error
 	get(key string) (string, error)
 }
 
-// startSteady starts a load with a number of requests a second, divided among the stores. A test should
-// end it, because requests that fail after the test do not count.
-func startSteady(t *testing.T, rate int, stores ...store) *steady {
-	t.Helper()
+// startSteady starts a load of rate requests per second, divided among the stores. Each caller writes its own keys and
+// reads them back, so each read has one right answer.
+func startSteady(t *testing.T, rate int, stores ...store) *load {
 	const callers = 20
-	s := &steady{t: t, stop: make(chan struct{})}
-	for i := range callers {
-		every := time.NewTicker(time.Second * callers / time.Duration(rate))
-		s.callers.Go(func() {
-			defer every.Stop()
-			s.run(i, stores[i%len(stores)], every.C)
-		})
-	}
-	t.Cleanup(s.end) // after a failure
-	return s
-}
-
-func (s *steady) run(caller int, to store, due <-chan time.Time) {
 	filler := strings.Repeat("-", 1000)
-	for i := 0; ; i++ {
-		key, value := fmt.Sprintf("steady-%d-%d", caller, i/2%50), fmt.Sprint(i/2, filler)
-		select {
-		case <-s.stop:
-			return
-		case <-due:
+	return startLoad(t, callers, time.Second*callers/time.Duration(rate), func(caller, n int) error {
+		to := stores[caller%len(stores)]
+		key, value := fmt.Sprintf("steady-%d-%d", caller, n/2%50), fmt.Sprint(n/2, filler)
+		if n%2 == 0 {
+			return keyError(key, to.put(key, value))
 		}
-		began := time.Now()
-		var err error
-		if i%2 == 0 {
-			err = to.put(key, value)
-		} else {
-			var got string
-			if got, err = to.get(key); err == nil && got != value {
-				err = fmt.Errorf("the value is %.20q; want %.20q", got, value)
-			}
+		got, err := to.get(key)
+		if err != nil {
+			return keyError(key, err)
 		}
-		s.note(time.Since(began), key, err)
-	}
-}
-
-func (s *steady) note(took time.Duration, key string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.times = append(s.times, took)
-	if err != nil && s.t.Context().Err() == nil { // the end of the test cancels requests
-		if s.wrong++; s.wrong <= 10 {
-			s.t.Errorf("%s after %v: %v", key, took.Round(time.Millisecond), err)
-		}
-	}
-}
-
-// p99 returns the p99 latency since the last call.
-func (s *steady) p99() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	slices.Sort(s.times)
-	if len(s.times) == 0 {
-		return 0
-	}
-	p := s.times[len(s.times)*99/100]
-	s.times = nil
-	return p
-}
-
-// awaitRequests waits until this many more requests have ended.
-func (s *steady) awaitRequests(n int) {
-	s.t.Helper()
-	s.p99()
-	until(s.t, fmt.Sprint(n, " requests"), func() error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return unless(len(s.times) >= n, "%d have ended", len(s.times))
+		return unless(got == value, "%s is %.20q; want %.20q", key, got, value)
 	})
-}
-
-func (s *steady) end() {
-	select {
-	case <-s.stop:
-	default:
-		close(s.stop)
-	}
-	s.callers.Wait()
 }
 
 // balanced sends the requests to the nodes in turn. It leaves out those that are stopping, as a load

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -77,57 +76,33 @@ func words(rng *rand.Rand, n int) string {
 // documentLoad is a steady load in one datacentre. Each caller writes documents to its own keys, and may read them
 // again, so each read has one right answer. No request may fail.
 type documentLoad struct {
-	t       *testing.T
-	name    string
-	to      *balanced
-	stop    chan struct{}
-	callers sync.WaitGroup
+	*load
+	name string
+	to   *balanced
 
-	mu     sync.Mutex
-	wrote  map[string]int // number of the last document, by key
-	puts   latencies      // since the last call of takePuts
-	failed int
+	mu    sync.Mutex
+	wrote map[string]int // number of the last document, by key
+	puts  latencies      // since the last call of takePuts
 }
 
 // startDocuments starts a load with a number of requests a second. With reads, half of them are reads.
 func startDocuments(t *testing.T, name string, nodes []*process, rate, keys int, reads bool) *documentLoad {
 	t.Helper()
 	const callers = 10
-	l := &documentLoad{t: t, name: name, to: &balanced{nodes: nodes}, stop: make(chan struct{}), wrote: make(map[string]int)}
-	for caller := range callers {
-		due := time.NewTicker(time.Second * callers / time.Duration(rate))
-		l.callers.Go(func() {
-			defer due.Stop()
-			for number := 0; ; number++ {
-				key := fmt.Sprintf("%s-%d-%d", name, caller, number%max(1, keys/callers))
-				if !l.wait(due.C) {
-					return
-				}
-				l.put(key, number)
-				if reads {
-					if !l.wait(due.C) {
-						return
-					}
-					l.get(key, number)
-				}
-			}
-		})
+	l := &documentLoad{name: name, to: &balanced{nodes: nodes}, wrote: make(map[string]int)}
+	steps := []func(key string, number int) error{l.put}
+	if reads {
+		steps = append(steps, l.get)
 	}
-	t.Cleanup(l.end) // after a failure
+	l.load = startLoad(t, callers, time.Second*callers/time.Duration(rate), func(caller, n int) error {
+		step, number := steps[n%len(steps)], n/len(steps)
+		key := fmt.Sprintf("%s-%d-%d", name, caller, number%max(1, keys/callers))
+		return keyError(key, step(key, number))
+	})
 	return l
 }
 
-// wait waits until the next request is due. It returns false at the end of the load.
-func (l *documentLoad) wait(due <-chan time.Time) bool {
-	select {
-	case <-l.stop:
-		return false
-	case <-due:
-		return true
-	}
-}
-
-func (l *documentLoad) put(key string, number int) {
+func (l *documentLoad) put(key string, number int) error {
 	value, began := document(key, number), time.Now()
 	err := l.to.put(key, value)
 	took := time.Since(began)
@@ -135,36 +110,11 @@ func (l *documentLoad) put(key string, number int) {
 	defer l.mu.Unlock()
 	l.puts = append(l.puts, took)
 	l.wrote[key] = number
-	l.note("put", key, took, err)
+	return err
 }
 
-func (l *documentLoad) get(key string, number int) {
-	began := time.Now()
-	got, err := l.to.get(key)
-	if err == nil && got != document(key, number) {
-		err = fmt.Errorf("the value is %.40q and not document %d", got, number)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.note("get", key, time.Since(began), err)
-}
-
-func (l *documentLoad) note(what, key string, took time.Duration, err error) {
-	if err == nil {
-		return
-	}
-	if l.failed++; l.failed <= 10 {
-		l.t.Errorf("%s of %s after %v: %v", what, key, took.Round(time.Millisecond), err)
-	}
-}
-
-func (l *documentLoad) end() {
-	select {
-	case <-l.stop:
-	default:
-		close(l.stop)
-	}
-	l.callers.Wait()
+func (l *documentLoad) get(key string, number int) error {
+	return l.to.want(key, document(key, number))
 }
 
 // keys returns all keys of the load.
@@ -203,21 +153,4 @@ func awaitPuts(loads []*documentLoad, n int) (all latencies) {
 		return unless(len(all) >= n, "there are %d", len(all))
 	})
 	return all
-}
-
-// latencies is how long requests have taken.
-type latencies []time.Duration
-
-// quantile returns the latency that this share of the requests has not exceeded.
-func (l latencies) quantile(q float64) time.Duration {
-	if len(l) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(l))
-	return sorted[int(q*float64(len(sorted)-1))]
-}
-
-func (l latencies) String() string {
-	round := func(q float64) time.Duration { return l.quantile(q).Round(100 * time.Microsecond) }
-	return fmt.Sprintf("%d requests, p50 %v, p99 %v, longest %v", len(l), round(0.5), round(0.99), round(1))
 }

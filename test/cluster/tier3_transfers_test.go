@@ -146,7 +146,7 @@ type scriptLoad struct {
 	mu        sync.Mutex
 	successes []int // by node
 	failures  int
-	latencies []time.Duration // of the successes
+	latencies latencies // of the successes
 }
 
 func (m *isolated) startScripts(clientsPerNode int, action func(*redisConn) error) *scriptLoad {
@@ -226,11 +226,7 @@ func (l *scriptLoad) awaitTries(n int) {
 func (l *scriptLoad) stop(name string) []int {
 	l.t.Helper()
 	l.end()
-	slices.Sort(l.latencies)
-	percentile := func(p int) time.Duration {
-		return l.latencies[(len(l.latencies)-1)*p/100].Round(100 * time.Microsecond)
-	}
-	l.t.Logf("%s: %.0f a second; latency p50 %v, p99 %v, highest %v; by node %v; %d failed", name,
-		float64(len(l.latencies))/time.Since(l.began).Seconds(), percentile(50), percentile(99), percentile(100), l.successes, l.failures)
+	rate := float64(len(l.latencies)) / time.Since(l.began).Seconds()
+	l.t.Logf("%s: %.0f per second; %v; by node %v; %d failed", name, rate, l.latencies, l.successes, l.failures)
 	return l.successes
 }

@@ -3,12 +3,10 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -22,33 +20,6 @@ const (
 	valuePause = 40 * time.Millisecond
 )
 
-// repeat starts clients that repeat a step with a pause, until the returned function is called or the test
-// ends. That function waits for the last steps.
-func (u *upgrade) repeat(clients int, pause time.Duration, step func(client int)) (stop func()) {
-	ctx, cancel := context.WithCancel(u.t.Context())
-	var running sync.WaitGroup
-	for i := range clients {
-		running.Go(func() {
-			tick := time.NewTicker(pause)
-			defer tick.Stop()
-			for {
-				select {
-				case <-tick.C:
-					step(i)
-				case <-ctx.Done():
-					return
-				}
-			}
-		})
-	}
-	stop = func() {
-		cancel()
-		running.Wait()
-	}
-	u.t.Cleanup(stop) // after a failure
-	return stop
-}
-
 // useValues starts clients that read, write and delete plain values, and record that in the log. If
 // sessions is true, some of their reads must cover what the client has seen. The returned function waits
 // until there were enough operations to check, and stops them.
@@ -57,7 +28,7 @@ func (u *upgrade) useValues(sessions bool) (stop func()) {
 	for i := range callers {
 		callers[i] = u.caller(i)
 	}
-	end := u.repeat(valueClients, valuePause, func(client int) {
+	end := repeat(u.t, valueClients, valuePause, func(client, _ int) {
 		if c := callers[client]; !sessions || c.rng.IntN(4) > 0 || !c.readAgain() {
 			c.act()
 		}

@@ -50,7 +50,7 @@ func (u *upgrade) startGuarded() {
 	}
 	u.t.Cleanup(client.Close)
 	var tries atomic.Int64
-	g.locks.stop = u.repeat(upgradeLockers, lockPause, func(int) {
+	g.locks.stop = repeat(u.t, upgradeLockers, lockPause, func(_, _ int) {
 		lock := rand.N(lockCount)
 		a := g.locks.try(u.t.Context(), client.Guarded(fmt.Sprint("lock-", lock)), fmt.Sprint(tries.Add(1)))
 		g.locks.mu.Lock()

@@ -53,7 +53,7 @@ func (u *upgrade) startRows() {
 		r.collections = append(r.collections, c)
 	}
 	nodes := u.nodes
-	u.repeat(rowCollections, rowPause, func(i int) {
+	repeat(u.t, rowCollections, rowPause, func(i, _ int) {
 		if err := r.collections[i].change(nodes); errors.Is(err, errUnexpected) {
 			u.t.Errorf("%v\n%s", err, u.timeline(nil))
 		}

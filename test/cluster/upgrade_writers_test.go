@@ -85,7 +85,7 @@ func (u *upgrade) startWriters() {
 			clients[i].addItem()
 		}
 	}
-	w.stop = u.repeat(writerClients, writerPause, func(client int) { clients[client].act() })
+	w.stop = repeat(u.t, writerClients, writerPause, func(client, _ int) { clients[client].act() })
 	u.writers = w
 }
 
