@@ -66,9 +66,12 @@ lint: ## run the linters of .golangci.yml, which also check the formatting; the 
 # The folders of the other modules with Go code.
 MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools'))
 
+# Large dependencies that only these modules have. The linters need only their types, which compile faster without optimization.
+UNOPTIMIZED := $(foreach path,k8s.io helm.sh go.etcd.io/etcd github.com/nats-io,'-gcflags=$(path)/...=-N -l -dwarf=false')
+
 .PHONY: lint-modules
 lint-modules: ## run these linters on the other Go modules; the first run compiles their dependencies for minutes
-	@set -e; for module in $(MODULES); do \
+	@set -e; export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMIZED)"; for module in $(MODULES); do \
 		echo "== lint $$module"; \
 		(cd $$module && $(RARE_GC) $(LINT) run ./...); \
 	done
