@@ -111,6 +111,6 @@ func withQuickRemoval(source, release string) (program, error) {
 	if err := os.WriteFile(path+".json", overlay, 0o600); err != nil {
 		return program{}, err
 	}
-	_, err = compiled.Go(context.Background(), source, "build", "-overlay", path+".json", "-o", path, "./cmd/dynamo")
+	_, err = compiled.Go(context.Background(), source, "build", "-ldflags=-w", "-overlay", path+".json", "-o", path, "./cmd/dynamo")
 	return program{release, path}, err
 }

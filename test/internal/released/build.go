@@ -72,7 +72,8 @@ func Build(ctx context.Context, commit, folder string) (program string, err erro
 		return "", err
 	}
 	program = filepath.Join(folder, "dynamo-"+Short(commit))
-	_, err = compiled.Go(ctx, source, "build", "-o", program, "./cmd/dynamo")
+	// Omitting debug information speeds up the build. Dependencies keep their flags, so they come from the build cache.
+	_, err = compiled.Go(ctx, source, "build", "-gcflags=./...=-dwarf=false", "-ldflags=-w", "-o", program, "./cmd/dynamo")
 	return program, err
 }
 
