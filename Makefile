@@ -69,9 +69,12 @@ lint: ## run the linters of .golangci.yml, which also check the formatting; the 
 # The folders of the other modules with Go code.
 MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools'))
 
+# Large dependencies that only these modules have. The linters need only their types, which compile faster without optimization.
+UNOPTIMIZED := $(foreach path,k8s.io helm.sh go.etcd.io/etcd github.com/nats-io,'-gcflags=$(path)/...=-N -l -dwarf=false')
+
 .PHONY: lint-modules
 lint-modules: ## run these linters on the other Go modules; the first run compiles their dependencies for minutes
-	@set -e; for module in $(MODULES); do \
+	@set -e; export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMIZED)"; for module in $(MODULES); do \
 		echo "== lint $$module"; \
 		(cd $$module && $(RARE_GC) $(LINT) run ./...); \
 	done
@@ -87,6 +90,10 @@ fmt: ## format the code
 .PHONY: long
 long: ## the quick tests at their full size, and the long tests
 	@$(GO) test -tags long -vet=off -timeout 20m ./...
+
+.PHONY: long-only
+long-only: ## the part of long that differs from the quick tests
+	@packages=$$(test/long-packages) && $(GO) test -tags long -vet=off -timeout 20m $$packages
 
 # The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
 # nothing in them, nor in the simulator, which runs in one goroutine.
@@ -124,10 +131,6 @@ drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a 
 .PHONY: upgrade
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
 	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
-
-.PHONY: refill
-refill: ## measure how fast an empty disk is refilled, against the release b90881a7: make refill KEYS=1000000
-	@$(GO) test -tags long,upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
 
 .PHONY: aging
 aging: ## age a cluster by 1,000 rolling restarts and 100 replaced nodes in virtual time, and print what has grown
