@@ -16,8 +16,8 @@ import (
 // R, W and Partitions. If they differ, the cluster uses the N and Partitions of the node that
 // formed it, and each request the R and W of its coordinator.
 type Config struct {
-	// Number of owners of each key in a new cluster, between 1 and 16; dynamo layout set changes
-	// it later (default 3).
+	// Number of owners per key in a new cluster, between 1 and 16; dynamo layout set changes it
+	// later (default 3).
 	//
 	// A cluster with fewer nodes stores each key on all of them, and reports that it is
 	// under-replicated.
@@ -37,21 +37,21 @@ type Config struct {
 	// Fallbacks keep writes going while any W nodes can be reached. They deliver to the owners
 	// what these have missed. A request can choose another quorum.
 	Quorum string
-	// Fewest replicas with which a read succeeds if no more can be reached, at least 0 and at
+	// Minimum replicas with which a read succeeds if no more can be reached, at least 0 and at
 	// most R; 0 means R.
 	//
 	// A read from fewer than R replicas can miss writes. Requests with an R of their own, Strict or
 	// BlockingRepair are not affected.
 	MinR int
-	// Fewest replicas with which a write succeeds if no more can be reached, at least 0 and at
+	// Minimum replicas with which a write succeeds if no more can be reached, at least 0 and at
 	// most W; 0 means W.
 	//
 	// A write on fewer than W replicas is lost if their disks are lost before other nodes have it. The
 	// QuorumMet of the request says how many have it. Requests with a W of their own or Strict are not
 	// affected.
 	MinW int
-	// Limit for hints, in bytes, at least 1048576; if it is not set, dynamo serve uses a 50th of
-	// the disk if that is more (default 1073741824).
+	// Hint storage limit, in bytes, at least 1048576; if unset, dynamo serve uses a 50th of the
+	// disk if that is more (default 1073741824).
 	//
 	// At the limit, this node refuses new hints, and coordinators ask other fallbacks.
 	MaxHintBytes int64
@@ -68,20 +68,20 @@ type Config struct {
 	//
 	// The memory engine does not use it.
 	StoragePath string
-	// File with the key that encrypts all data on the disk; if empty, the data is not encrypted.
+	// File with the key that encrypts all data on disk; if empty, the data is not encrypted.
 	//
 	// It has 32 random bytes, or their text in hexadecimal digits or base64. With several keys, each
 	// line has a name and a key: the first one encrypts, and all decrypt. A node does not start with
 	// data that needs another key. The memory engine does not use the file.
 	EncryptionKeyFile string
-	// Cache of the storage engine, in bytes, between 1048576 and 1099511627776; if it is not
-	// set, dynamo serve uses up to an eighth of the memory (default 67108864).
+	// Storage engine cache size, in bytes, between 1048576 and 1099511627776; if unset, dynamo
+	// serve uses up to an eighth of the memory (default 67108864).
 	//
 	// Only pebble and badger have such a cache. That of pebble includes its memory tables.
 	CacheBytes int64
-	// Cache of records that are in use, in bytes, between 1048576 and 1099511627776, or 0 (off);
-	// if it is not set, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd
-	// with other engines (default 33554432).
+	// Record cache size, in bytes, between 1048576 and 1099511627776, or 0 (off); if unset,
+	// dynamo serve uses up to an eighth of the memory with pebble, and a 32nd with other engines
+	// (default 33554432).
 	//
 	// The engine does not read these records again. Up to 32 MiB or an eighth of the cache,
 	// whichever is more, holds decoded records. Each needs about 700 bytes besides its key and
@@ -92,29 +92,29 @@ type Config struct {
 	// A record needs about 180 bytes besides its key and value. Close to the limit the node is full,
 	// as Room describes. Other engines do not use it.
 	MaxMemoryBytes int64
-	// Time in which the node reads and checks all stored data once, between 1m and 8760h, or 0
+	// Period in which the node reads and checks all stored data once, between 1m and 8760h, or 0
 	// (off) (default 168h0m0s).
 	//
 	// This finds damage on the disk before anybody reads it. The other owners replace the lost
 	// records. It is background work, which Admission limits.
 	ScrubInterval time.Duration
-	// When a write counts as stored: always or interval; with always, after it is synced to the
+	// When a write counts as stored: always or interval; with always, after it is synced to
 	// disk; with interval, up to a second before it is synced (default always).
 	//
 	// With interval, writes are faster, but a write is lost if all nodes that acknowledged it
 	// crash within that second.
 	Sync string
 
-	// Default timeout of requests, between 1ms and 1m; writes of values above 64 KiB get 1s more
-	// for each MiB (default 2s).
+	// Default request timeout, between 1ms and 1m; writes of values above 64 KiB get 1s more per
+	// MiB (default 2s).
 	RequestTimeout time.Duration
 	// Time that a peer has to answer before the next one is asked, at least 1ms and at most
 	// RequestTimeout (default 300ms).
 	PeerTimeout time.Duration
-	// Largest value, in bytes, between 1 and 16777216 (default 1048576).
+	// Maximum value size, in bytes, between 1 and 16777216 (default 1048576).
 	MaxValueBytes int
-	// Limit of client connections, between 1 and 100000, or 0 (as many as the limit of open
-	// files allows).
+	// Maximum client connections, between 1 and 100000, or 0 (as many as the open file limit
+	// allows).
 	//
 	// At the limit, a new connection closes the one that has been idle for longest. The storage
 	// and the connections to other nodes always keep their share of the open files.
@@ -143,34 +143,34 @@ type Config struct {
 	// Origins whose pages may use the HTTP API in a browser, such as https://shop.example; if
 	// empty, none.
 	CORSOrigins []string
-	// Further host names by which browsers may reach this node, such as db.example or
+	// Additional host names by which browsers may reach this node, such as db.example or
 	// *.db.example.
 	//
 	// Browsers may always use IP addresses, localhost, the name of the machine, those in the node's
 	// addresses, and any name over TLS. Other names are refused, because a foreign page can point its
 	// own name at a node (DNS rebinding). Programs may use any name.
 	AllowedHosts []string
-	// Show the console to browsers, at the address of this node (default true).
+	// Serve the web console at this node's address (default true).
 	Console bool
-	// Additional host:port for clients of Redis, such as :6379; if empty, they use the main
+	// Additional host:port for Redis clients, such as :6379; if empty, they use the main
 	// address.
 	RedisAddr string
-	// Host:port at which clients of Redis Sentinel reach this node; if empty, redis-listen, or
-	// else the advertised address.
+	// Host:port at which Redis Sentinel clients reach this node; if empty, redis-listen, or else
+	// the advertised address.
 	RedisAdvertiseAddr string
 	// Additional host:port that answers only as Redis Sentinel, such as :26379;
 	// StackExchange.Redis and redis-rs need it.
 	SentinelAddr string
-	// Further master names that mean the same as mymaster, for programs with a fixed name.
+	// Additional master names that mean the same as mymaster, for programs with a fixed name.
 	SentinelAliases []string
-	// Whether database 0 of Redis accepts NX, XX and scripts: off or local; local is unsafe for
+	// Whether Redis database 0 accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).
 	RedisConditions string
-	// Databases of Redis in which a command waits only for the earlier commands of its
-	// connection that have a common key: numbers or ranges between 1 and 15, such as 1 or 2-15
-	// or 1,4-6; for caches and rate limiters; an unlock can then overtake a write whose reply
-	// the client has not awaited.
+	// Redis databases in which a command waits only for earlier commands on its connection that
+	// share a key: numbers or ranges between 1 and 15, such as 1 or 2-15 or 1,4-6; for caches
+	// and rate limiters; an unlock can then overtake a write whose reply the client has not
+	// awaited.
 	RedisUnordered string
 
 	// Protocol for messages to peers: tcp, grpc or http; tcp is the fastest, http sends JSON and
@@ -179,7 +179,7 @@ type Config struct {
 	// grpc is for networks that only let HTTP/2 through, and http for reading the messages. The
 	// nodes of a cluster may differ.
 	Transport string
-	// Addresses of nodes of the cluster to join.
+	// Addresses of nodes in the cluster to join.
 	//
 	// A new node without seeds forms a cluster of its own. If it gets seeds later, it joins their
 	// cluster only while it is alone and has no keys. Up to 256 addresses are allowed.
@@ -200,13 +200,13 @@ type Config struct {
 	// Name of the datacentre, up to 64 bytes of UTF-8; each can have its own copies of all keys,
 	// see dynamo layout set.
 	Datacentre string
-	// Former datacentre of a node that moves to another one and gives its replicas away, up to
+	// Former datacentre of a node that moves to another one and hands over its replicas, up to
 	// 64 bytes of UTF-8.
 	MoveFrom string
 	// Share of the keys relative to other nodes, between 1 and 65536 (default 1).
 	Weight uint32
 
-	// Pause between two gossip rounds, between 10ms and 1m (default 1s).
+	// Interval between gossip rounds, between 10ms and 1m (default 1s).
 	GossipInterval time.Duration
 	// Phi above which a silent node is suspected (-log10 of the probability of the silence),
 	// above 0 and below DeadPhi (default 5).
@@ -215,7 +215,7 @@ type Config struct {
 	SuspectPhi float64
 	// Phi above which a silent node is considered dead, between 0 and 100 (default 8).
 	DeadPhi float64
-	// Time in which two nodes compare their common partitions once, between 10ms and 24h, or 0
+	// Period in which two nodes compare their shared partitions once, between 10ms and 24h, or 0
 	// (off) (default 1m0s).
 	//
 	// A node with 0 still answers the comparisons of others.
@@ -223,8 +223,7 @@ type Config struct {
 
 	// Assign partitions to new nodes automatically (default true).
 	LayoutAuto bool
-	// Time without a change of members before the layout changes, between 0s and 1h (default
-	// 1s).
+	// Time without membership changes before the layout changes, between 0s and 1h (default 1s).
 	//
 	// So nodes that start together get their partitions together.
 	LayoutDelay time.Duration
@@ -238,14 +237,14 @@ type Config struct {
 	// the other members have answered. If one of them knows a newer state of the data, the node
 	// sets its data aside.
 	ForceServe bool
-	// Shortest time between a delete and the removal of its tombstone, between 7m and 8760h
+	// Minimum time between a delete and the removal of its tombstone, between 7m and 8760h
 	// (default 168h0m0s).
 	//
 	// The time begins again when a node joins or restarts, so it must be shorter than the time
 	// between restarts.
 	TombstoneTTL time.Duration
-	// Pause between two scans for tombstones that can be removed (garbage collection), between
-	// 1s and 24h (default 1m0s).
+	// Interval between scans for tombstones that can be removed (garbage collection), between 1s
+	// and 24h (default 1m0s).
 	TombstoneInterval time.Duration
 
 	Admission            AdmissionConfig
@@ -260,11 +259,11 @@ type Config struct {
 	Metrics     MetricsConfig
 	Tracing     TracingConfig
 
-	// File with the certificate of this node, for the host of its address; turns TLS on.
+	// File with this node's certificate, for the host of its address; turns TLS on.
 	//
 	// The node reads this file and the next two again when they change.
 	TLSCert string
-	// File with the private key of the certificate.
+	// File with the certificate's private key.
 	TLSKey string
 	// File with the certificate authorities of nodes and clients; if empty, nodes need a
 	// certificate that the system trusts, and clients need none.
@@ -295,26 +294,26 @@ type Config struct {
 // Each piece of work needs a slot. While requests are slower than LatencyThreshold there are fewer slots, but always
 // MinSlots, so that the work goes on.
 type AdmissionConfig struct {
-	// Slow down background work and pipelines beside other clients (default true).
+	// Slow down background work and pipelines when other clients are active (default true).
 	Enabled bool
-	// P99 latency of requests above which background work is reduced, between 1ms and 1m
-	// (default 100ms).
+	// P99 request latency above which background work is reduced, between 1ms and 1m (default
+	// 100ms).
 	//
 	// Below four fifths of it, the slots come back.
 	LatencyThreshold time.Duration
-	// Lowest number of background slots, at least 1 and at most Admission.MaxSlots (default 1).
+	// Minimum number of background slots, at least 1 and at most Admission.MaxSlots (default 1).
 	MinSlots int
-	// Highest number of background slots, between 1 and 1024 (default 10).
+	// Maximum number of background slots, between 1 and 1024 (default 10).
 	MaxSlots int
-	// Number of latest requests for the p99 latency, between 10 and 100000 (default 1000).
+	// Number of recent requests for the p99 latency, between 10 and 100000 (default 1000).
 	Window int
-	// Limit for background work, in bytes a second; each of the Admission.MaxSlots slots gets an
-	// equal share, which must be at least 65536, or 0 (no limit).
+	// Limit for background work, in bytes per second; each of the Admission.MaxSlots slots gets
+	// an equal share, which must be at least 65536, or 0 (no limit).
 	//
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64
-	// Share of its time for which each shard and each compaction may do background work beside
-	// clients, between 0.01 and 1, or 0 (a fifth) (default 0.2).
+	// Share of time that each shard and compaction may spend on background work under client
+	// load, between 0.01 and 1, or 0 (a fifth) (default 0.2).
 	//
 	// A higher share makes refills and backups faster, and the requests beside them slower.
 	TimeShare float64
@@ -328,8 +327,7 @@ type AdmissionConfig struct {
 // The node always keeps free what the storage engine needs for its own work, up to a quarter of
 // the total.
 type RoomConfig struct {
-	// Measure the free space of the disk or memory, and refuse writes if it is full (default
-	// true).
+	// Measure free disk space or memory, and refuse writes if it runs out (default true).
 	//
 	// Otherwise the node stops with an error when its disk or memory is really full.
 	Enabled bool
@@ -352,13 +350,14 @@ type RoomConfig struct {
 type CircuitBreakerConfig struct {
 	// Stop calls to a peer after repeated failures (default true).
 	Enabled bool
-	// Failed calls in a row that open the breaker of a peer, between 1 and 1000 (default 5).
+	// Consecutive failed calls that open a peer's circuit breaker, between 1 and 1000 (default
+	// 5).
 	//
 	// While it is open, others are asked at once instead.
 	FailureThreshold int
 	// Time after which an open breaker allows probes, between 100ms and 1h (default 30s).
 	ResetTimeout time.Duration
-	// Limit of concurrent probes, between 1 and 100 (default 3).
+	// Maximum concurrent probes, between 1 and 100 (default 3).
 	HalfOpenMaxRequests int
 	// Successful probes that close the breaker, at least 1 and at most
 	// CircuitBreaker.HalfOpenMaxRequests (default 2).
@@ -372,15 +371,15 @@ type CircuitBreakerConfig struct {
 type RetryConfig struct {
 	// Retry failed calls to peers that are safe to repeat (default true).
 	Enabled bool
-	// Limit of retries of a call, between 0 and 10 (default 3).
+	// Maximum retries per call, between 0 and 10 (default 3).
 	MaxRetries int
-	// Pause before the first retry, at least 1ms and at most Retry.MaxDelay (default 100ms).
+	// Delay before the first retry, at least 1ms and at most Retry.MaxDelay (default 100ms).
 	InitialDelay time.Duration
-	// Factor by which the pause grows with each retry, between 1 and 10 (default 2).
+	// Factor by which the delay grows with each retry, between 1 and 10 (default 2).
 	Multiplier float64
-	// Random variation of pauses, as a share, between 0 and 1 (default 0.2).
+	// Random variation of delays, as a fraction, between 0 and 1 (default 0.2).
 	Jitter float64
-	// Longest pause, including jitter, between 1ms and 1m (default 5s).
+	// Maximum delay, including jitter, between 1ms and 1m (default 5s).
 	MaxDelay time.Duration
 }
 
@@ -391,11 +390,11 @@ type CoordinatorSelectionConfig struct {
 	// The fastest owner is the one with the lowest p99 latency. Owners without a known latency
 	// follow, in the order of the preference list.
 	Enabled bool
-	// Number of latencies that are kept for each peer, between 10 and 1000 (default 100).
+	// Number of latency samples kept per peer, between 10 and 1000 (default 100).
 	//
 	// Hedged reads use them too.
 	Window int
-	// Time for which a latency counts, between 1s and 24h (default 5m0s).
+	// How long a latency sample counts, between 1s and 24h (default 5m0s).
 	MaxAge time.Duration
 	// Share of requests that also probe an owner that was not chosen, between 0 and 1 (default
 	// 0.01).
@@ -422,7 +421,7 @@ type ReadConfig struct {
 type MetricsConfig struct {
 	// Serve /metrics, and measure durations (default true).
 	Enabled bool
-	// Upper bounds of the buckets of histograms, 1 to 64, ascending, up to 1h (default 100µs,
+	// Upper bounds of the histogram buckets, 1 to 64, ascending, up to 1h (default 100µs,
 	// 250µs, 500µs, 1ms, 2.5ms, 5ms, 10ms, 25ms, 50ms, 100ms, 250ms, 500ms, 1s, 2.5s, 5s,
 	// 10s).
 	//

@@ -90,8 +90,8 @@ func checkNode(name, listenAddr string, cfg *Config) (id.Node, error) {
 				"set it to the host:port at which other nodes reach this one, with port 0 for the listening port", listenAddr)
 	}
 	f.check(cfg.Users == "" || cfg.NodeCertificates && !cfg.TLSOptional || credentials.IsLoopback(listenAddr),
-		"Users is set, but nodes need no certificate, so everybody who reaches this node could act as another node; "+
-			"demand node certificates, or listen on loopback only")
+		"Users is set, but nodes need no certificate, so anyone who reaches this node could act as another node; "+
+			"require node certificates, or listen on loopback only")
 	if err := cfg.Validate(); err != nil {
 		return "", errors.Join(err, errors.Join(f...))
 	}

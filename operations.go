@@ -54,7 +54,7 @@ func DryRun() ChangeOption { return func(c *clusterChange) { c.dryRun = true } }
 func Force() ChangeOption {
 	return func(c *clusterChange) {
 		if c.Kind != core.RemoveNodes && c.Kind != core.ReplaceNode {
-			c.setErr(errors.New("the option Force is only for Remove and Replace"))
+			c.setErr(errors.New("the Force option is only for Remove and Replace"))
 		}
 		c.Force = true
 	}
@@ -65,7 +65,7 @@ func Force() ChangeOption {
 func Quorums(r, w int) ChangeOption {
 	return func(c *clusterChange) {
 		if c.Kind != core.SetReplicas {
-			c.setErr(errors.New("the option Quorums is only for SetReplicas"))
+			c.setErr(errors.New("the Quorums option is only for SetReplicas"))
 		}
 		if r < 1 || w < 1 {
 			c.setErr(errors.New("the quorums R and W must be at least 1"))
@@ -133,7 +133,7 @@ func (n *Node) SetReplicas(ctx context.Context, replicas int, options ...ChangeO
 func (n *Node) SetDatacentreReplicas(ctx context.Context, replicas map[string]int, options ...ChangeOption) (*ChangeResult, error) {
 	c := changeOf(core.SetReplicas)
 	if len(replicas) == 0 {
-		c.setErr(errors.New("no datacentre is named"))
+		c.setErr(errors.New("no datacentre is specified"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		c.Copies = append(c.Copies, core.Copies{Datacentre: name, Replicas: replicas[name]})
@@ -327,7 +327,7 @@ func (n *Node) LeaveDatacentre(ctx context.Context, datacentre string, options .
 	c := changeOf(core.DrainDatacentre)
 	c.Datacentre = datacentre
 	if datacentre == "" {
-		c.setErr(errors.New("no datacentre is named"))
+		c.setErr(errors.New("no datacentre is specified"))
 	}
 	return n.change(ctx, c, options)
 }

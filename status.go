@@ -371,7 +371,7 @@ func notReady(st core.ClusterStatus) string {
 	case st.Layouts.Phase != core.PhaseDone:
 		return fmt.Sprintf("layout %d is being filled", version)
 	case guardedKeysAdvance(&st):
-		return "guarded keys move to new owners"
+		return "guarded keys are moving to new owners"
 	}
 	return ""
 }

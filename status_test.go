@@ -62,7 +62,7 @@ func TestStatusShowsRefills(t *testing.T) {
 	if got := statusOf(st).Members; got[0].Refill != (Refill{}) || got[1].Refill != want || got[1].Incomplete != 1 {
 		t.Errorf("the members are %+v", got)
 	}
-	if got := progressOf(&st).WaitsFor; len(got) != 1 || got[0] != (LayoutWait{"n2", "it refills its disk: 2 of 8 partitions left, about 20 B or 3s at 10 B/s"}) {
+	if got := progressOf(&st).WaitsFor; len(got) != 1 || got[0] != (LayoutWait{"n2", "it is refilling its disk: 2 of 8 partitions left, about 20 B or 3s at 10 B/s"}) {
 		t.Errorf("AwaitLayout waits for %+v", got)
 	}
 }

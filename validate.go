@@ -82,18 +82,18 @@ func trimmed(list []string) []string {
 
 // checkTLS checks the settings for TLS, but does not read the files.
 func (c *Config) checkTLS(f *faults) {
-	f.check((c.TLSCert == "") == (c.TLSKey == ""), "TLSCert and TLSKey belong together; set both")
+	f.check((c.TLSCert == "") == (c.TLSKey == ""), "TLSCert and TLSKey must be used together; set both")
 	f.check(c.TLSCA == "" || c.TLSCert != "" || c.TLSKey != "", "TLSCA is set, but a node with TLS also needs a certificate; set TLSCert and TLSKey")
 	f.check(!c.TLSOptional || c.TLSCert != "" || c.TLS != nil, "TLSOptional is set without TLS; set TLSCert, TLSKey and TLSCA")
 	if c.TLS == nil {
 		f.check(!c.NodeCertificates || c.TLSCA != "", "NodeCertificates needs the authorities of the nodes; set TLSCert, TLSKey and TLSCA")
 		return
 	}
-	f.check(c.TLSCert == "" && c.TLSKey == "" && c.TLSCA == "", "TLS is set, and the names of files, too; use only one of them")
+	f.check(c.TLSCert == "" && c.TLSKey == "" && c.TLSCA == "", "both TLS and certificate file names are set; use only one of them")
 	f.check(len(c.TLS.Certificates) > 0 || c.TLS.GetCertificate != nil, "TLS has no certificate; a node needs one as a server")
 	f.check(c.TLS.ServerName == "", "TLS has the ServerName %q; it must be empty, because each node's certificate is for the host of its address", c.TLS.ServerName)
 	f.check(!c.NodeCertificates || c.TLS.ClientAuth >= tls.VerifyClientCertIfGiven || c.TLS.GetConfigForClient != nil,
-		"NodeCertificates needs a TLS configuration that checks the certificates of clients; set its ClientAuth and ClientCAs")
+		"NodeCertificates needs a TLS configuration that checks client certificates; set its ClientAuth and ClientCAs")
 }
 
 // checkPairs checks the limits that depend on another field.

@@ -91,7 +91,7 @@ func (c *Config) check(faults []error) error {
 		faults = append(faults, fmt.Errorf("%s is %.80q; it must have up to %d bytes of UTF-8, like --datacentre of the nodes", "Datacentre", c.Datacentre, maxDatacentreBytes))
 	}
 	if (c.User == "") != (c.Secret == "") || strings.Contains(c.User, ":") {
-		faults = append(faults, errors.New("the User must be the name of a user, without a colon, and come with its Secret")) // it may be NAME:SECRET
+		faults = append(faults, errors.New("the User must be a user name, without a colon, and come with its Secret")) // it may be NAME:SECRET
 	}
 	if len(faults) == 0 {
 		return nil

@@ -65,9 +65,9 @@ func (c *Client) ended(ctx context.Context, r *request) *Error {
 
 // lost returns the error of a write that must not be executed twice, when the connection broke before the answer.
 func lost(r *request) *Error {
-	advice := "; the client does not repeat an addition that may have counted"
+	advice := "; the client does not retry an addition that may have counted"
 	if r.Op.IsGuarded() {
-		advice = "; the client does not repeat a write of a guarded key that may have been executed, so read the key"
+		advice = "; the client does not retry a write of a guarded key that may have been executed, so read the key"
 	}
 	return &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: Unknown, RequestID: r.name(), Detail: r.last.Error() + advice}
 }

@@ -20,7 +20,7 @@ type TLSFiles struct {
 // reads the files again when they change, so that a program that runs long uses renewed certificates.
 func (f TLSFiles) Dialer() (func(ctx context.Context, addr string) (net.Conn, error), error) {
 	if f.CA == "" || (f.Cert == "") != (f.Key == "") {
-		return nil, errors.New("CA must be set, and Cert and Key belong together")
+		return nil, errors.New("CA must be set, and Cert and Key must be used together")
 	}
 	s, err := certs.Open(certs.Options{Files: certs.Files{Cert: f.Cert, Key: f.Key, CA: f.CA}})
 	if err != nil {

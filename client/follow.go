@@ -118,7 +118,7 @@ func (c *Client) take(t *topology, addr string, preferred bool) error {
 			return err
 		}
 		if before != nil && before.datacentre != t.datacentre {
-			c.logger.Info("requests go to another datacentre", "datacentre", t.datacentre)
+			c.logger.Info("failing over to another datacentre", "datacentre", t.datacentre)
 		}
 	}
 	switch {

@@ -17,7 +17,7 @@ import (
 
 // The errors of an attempt that has no reply.
 var (
-	errFull    = errors.New("too many requests wait for the node")
+	errFull    = errors.New("too many requests are waiting for the node")
 	errDown    = errors.New("the node cannot be reached")
 	errExpired = errors.New("the time limit passed before the request was sent") // or its caller has given up
 	errBroken  = errors.New("the connection to the node broke")

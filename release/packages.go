@@ -118,7 +118,7 @@ func (t *target) packageInfo(own map[string][]byte) (*nfpm.Info, error) {
 	}
 	return nfpm.WithDefaults(&nfpm.Info{
 		Name: "dynamo", Version: string(t.version), Platform: t.platform.os, Arch: t.platform.arch,
-		Description: summary + "\nAny node takes any request, and writes go on while nodes fail or the\nnetwork is cut. Clients use HTTP, gRPC or the protocol of Redis.",
+		Description: summary + "\nAny node takes any request, and writes go on while nodes fail or the\nnetwork is cut. Clients use HTTP, gRPC or the Redis protocol.",
 		Maintainer:  maintainer, License: license, MTime: t.time, DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
 			Contents: contents,

@@ -39,7 +39,7 @@ func withCondition(c request.Condition) Option {
 func WithDatabase(n int) Option {
 	return func(o *options) {
 		if n < 1 || n > core.MaxDatabase {
-			o.Reject(fmt.Errorf("the database is %d; guarded keys are in the databases 1 to %d", n, core.MaxDatabase))
+			o.Reject(fmt.Errorf("the database is %d; guarded keys are in databases 1 to %d", n, core.MaxDatabase))
 		}
 		o.Database = uint8(n)
 	}

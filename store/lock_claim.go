@@ -39,7 +39,7 @@ func newClaim(g *Guarded, options []Option) (*claim, error) {
 	case o.If.Kind != core.Always || o.KeepExpiry || !o.Lifetime.Expires.IsZero():
 		o.Reject(errors.New("conditions, KeepExpiry and WithExpires are not allowed for a lock"))
 	case o.Lifetime.TTL < MinLockTTL:
-		o.Reject(fmt.Errorf("the ttl is %v; that of a lock must be at least %v", o.Lifetime.TTL, MinLockTTL))
+		o.Reject(fmt.Errorf("the ttl is %v; a lock's ttl must be at least %v", o.Lifetime.TTL, MinLockTTL))
 	}
 	host, _ := os.Hostname() // only for people
 	return &claim{key: g, options: o, value: fmt.Appendf(nil, "%s pid %d %s", host, os.Getpid(), cryptorand.Text())}, o.Check()

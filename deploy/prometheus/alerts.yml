@@ -22,7 +22,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer its scraper."
+          summary: "{{ $labels.instance }} cannot be scraped."
           runbook_url: docs/runbook.md#dynamonodedown
       - alert: DynamoNotServing
         expr: >-
@@ -30,7 +30,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} runs, but does not serve clients."
+          summary: "{{ $labels.instance }} is running, but is not serving clients."
           runbook_url: docs/runbook.md#dynamonotserving
       - alert: DynamoIsolated
         expr: >-
@@ -38,7 +38,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reaches no other member."
+          summary: "{{ $labels.instance }} cannot reach any other member."
           runbook_url: docs/runbook.md#dynamoisolated
       - alert: DynamoMembersDead
         expr: >-
@@ -94,7 +94,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The refill of {{ $labels.instance }} waits for {{ $labels.peer }}, which does not answer."
+          summary: "The refill of {{ $labels.instance }} is waiting for {{ $labels.peer }}, which does not answer."
           runbook_url: docs/runbook.md#dynamorefillwaits
       - alert: DynamoVotersLost
         expr: >-
@@ -127,7 +127,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses the guarded keys of {{ $value }} partitions."
+          summary: "{{ $labels.instance }} is refusing the guarded keys of {{ $value }} partitions."
           runbook_url: docs/runbook.md#dynamoguardedunavailable
       - alert: DynamoRequestsFail
         expr: >-
@@ -135,7 +135,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of requests fail."
+          summary: "{{ $value | humanizePercentage }} of requests are failing."
           runbook_url: docs/runbook.md#dynamorequestsfail
       - alert: DynamoReducedQuorums
         expr: >-
@@ -152,7 +152,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of {{ $labels.type }} quorums time out."
+          summary: "{{ $value | humanizePercentage }} of {{ $labels.type }} quorums are timing out."
           runbook_url: docs/runbook.md#dynamoquorumsexpire
       - alert: DynamoRequestsSlow
         expr: >-
@@ -160,7 +160,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 of {{ $labels.op }} is {{ $value | humanizeDuration }}."
+          summary: "The p99 latency of {{ $labels.op }} is {{ $value | humanizeDuration }}."
           runbook_url: docs/runbook.md#dynamorequestsslow
       - alert: DynamoOverloaded
         expr: >-
@@ -168,7 +168,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses requests because of overload."
+          summary: "{{ $labels.instance }} is refusing requests because of overload."
           runbook_url: docs/runbook.md#dynamooverloaded
       - alert: DynamoConnectionsNearLimit
         expr: >-
@@ -176,7 +176,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections of clients that it may have."
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its client connection limit."
           runbook_url: docs/runbook.md#dynamoconnectionsnearlimit
       - alert: DynamoClientsGrowKeys
         expr: >-
@@ -201,7 +201,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} keys have hints for {{ $labels.target }}, and the number does not fall."
+          summary: "{{ $value }} keys have hints for {{ $labels.target }}, and the number is not falling."
           runbook_url: docs/runbook.md#dynamohintswait
       - alert: DynamoHintsFill
         expr: >-
@@ -209,7 +209,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its space for hints."
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its hint storage."
           runbook_url: docs/runbook.md#dynamohintsfill
       - alert: DynamoHintsRefused
         expr: >-
@@ -234,7 +234,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Most anti-entropy exchanges of {{ $labels.instance }} fail."
+          summary: "Most anti-entropy exchanges on {{ $labels.instance }} are failing."
           runbook_url: docs/runbook.md#dynamosyncsbreakoff
       - alert: DynamoHashTreesWrong
         expr: >-
@@ -251,7 +251,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Most read repairs of {{ $labels.instance }} fail."
+          summary: "Most read repairs on {{ $labels.instance }} are failing."
           runbook_url: docs/runbook.md#dynamoreadrepairsfail
       - alert: DynamoLostData
         expr: >-
@@ -293,7 +293,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Guarded keys lack {{ $value }} copies, and their owners do not catch up."
+          summary: "Guarded keys lack {{ $value }} copies, and their owners are not catching up."
           runbook_url: docs/runbook.md#dynamoguardedcopieslacking
       - alert: DynamoLayoutStuck
         expr: >-
@@ -327,7 +327,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A node of another cluster sends messages to {{ $labels.instance }}."
+          summary: "A node of another cluster is sending messages to {{ $labels.instance }}."
           runbook_url: docs/runbook.md#dynamoforeigncluster
       - alert: DynamoIDTaken
         expr: >-
@@ -335,7 +335,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "A second process uses the ID of a live node."
+          summary: "A second process is using the ID of a live node."
           runbook_url: docs/runbook.md#dynamoidtaken
       - alert: DynamoMessagesInvalid
         expr: >-
@@ -344,7 +344,7 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets malformed messages."
+          summary: "{{ $labels.instance }} is receiving malformed messages."
           runbook_url: docs/runbook.md#dynamomessagesinvalid
       - alert: DynamoSyncsSlow
         expr: >-
@@ -352,7 +352,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 of fsyncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          summary: "The p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook_url: docs/runbook.md#dynamosyncsslow
       - alert: DynamoStorageStalls
         expr: >-
@@ -368,7 +368,7 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} hangs. The node does not serve."
+          summary: "The disk of {{ $labels.instance }} is hung. The node is not serving."
           runbook_url: docs/runbook.md#dynamodiskhangs
       - alert: DynamoStorageFull
         expr: >-
@@ -395,7 +395,7 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has found {{ $value }} damaged places on its disk."
+          summary: "{{ $labels.instance }} has found {{ $value }} damaged locations on its disk."
           runbook_url: docs/runbook.md#dynamostoragedamaged
       - alert: DynamoStandstills
         expr: >-
@@ -403,7 +403,7 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} did not run for some seconds, {{ $value }} times."
+          summary: "{{ $labels.instance }} stalled for several seconds, {{ $value }} times."
           runbook_url: docs/runbook.md#dynamostandstills
       - alert: DynamoClockOff
         expr: >-
@@ -419,7 +419,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} does not answer calls, so a node has stopped them."
+          summary: "{{ $labels.peer }} does not answer calls, so a node has stopped calling it."
           runbook_url: docs/runbook.md#dynamobreakeropen
       - alert: DynamoBackgroundThrottled
         expr: >-
@@ -435,7 +435,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} drops {{ $value }} messages a second because their deadline has passed."
+          summary: "{{ $labels.instance }} is dropping {{ $value }} messages per second because their deadline has passed."
           runbook_url: docs/runbook.md#dynamoworkexpires
       - alert: DynamoLogDropped
         expr: >-
@@ -460,7 +460,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of a client expires in {{ $value | humanizeDuration }}."
+          summary: "A client certificate expires in {{ $value | humanizeDuration }}."
           runbook_url: docs/runbook.md#dynamoclientcertificateends
       - alert: DynamoCertificateFiles
         expr: >-
@@ -468,7 +468,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use its changed certificate files, and keeps the certificate that it has."
+          summary: "{{ $labels.instance }} cannot use its changed certificate files, and keeps its current certificate."
           runbook_url: docs/runbook.md#dynamocertificatefiles
       - alert: DynamoUsersFile
         expr: >-
@@ -476,7 +476,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use its file of users, so removed users keep their access."
+          summary: "{{ $labels.instance }} cannot use its users file, so removed users keep their access."
           runbook_url: docs/runbook.md#dynamousersfile
       - alert: DynamoRedisRefused
         expr: >-
@@ -485,5 +485,5 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations:
-          summary: "The Redis command {{ $labels.command }} is refused ({{ $labels.reason }}). What helps: {{ $labels.helps }}."
+          summary: "The Redis command {{ $labels.command }} is refused ({{ $labels.reason }}). Remedy: {{ $labels.helps }}."
           runbook_url: docs/runbook.md#dynamoredisrefused

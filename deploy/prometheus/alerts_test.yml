@@ -144,7 +144,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, severity: warning}
             exp_annotations:
-              summary: "n1 has 90% of the connections of clients that it may have."
+              summary: "n1 is at 90% of its client connection limit."
               runbook_url: docs/runbook.md#dynamoconnectionsnearlimit
 
   - name: a node that reaches no other member
@@ -159,7 +159,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, severity: critical}
             exp_annotations:
-              summary: "n1 reaches no other member."
+              summary: "n1 cannot reach any other member."
               runbook_url: docs/runbook.md#dynamoisolated
 
   - name: a disk that hangs for some minutes
@@ -172,7 +172,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, severity: critical}
             exp_annotations:
-              summary: "The disk of n1 hangs. The node does not serve."
+              summary: "The disk of n1 is hung. The node is not serving."
               runbook_url: docs/runbook.md#dynamodiskhangs
       - {alertname: DynamoDiskHangs, eval_time: 11m, exp_alerts: []}
 
@@ -312,7 +312,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: n2, peer: n3}
             exp_annotations:
-              summary: "The refill of n2 waits for n3, which does not answer."
+              summary: "The refill of n2 is waiting for n3, which does not answer."
               runbook_url: docs/runbook.md#dynamorefillwaits
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"DynamoRefill.*"})', eval_time: 15m, exp_samples: []}

@@ -38,7 +38,7 @@ func (s *Store) update(
 ) (*store.Context, error) {
 	u := applied(options) // only for the options that belong to the whole update
 	if u.Overwrite {
-		u.Reject(errors.New("the option Overwrite is not allowed for Update, which writes with the context of its read"))
+		u.Reject(errors.New("the Overwrite option is not allowed for Update, which writes with the context of its read"))
 	}
 	if !u.WriteID.IsZero() {
 		u.Reject(errors.New("WithIdempotencyKey is not allowed for Update, which may write several times"))

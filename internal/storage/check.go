@@ -122,7 +122,7 @@ func (s *faultSorter) Fault(f Fault) {
 	own := []syscall.Errno{syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
 	if slices.ContainsFunc(own, func(e syscall.Errno) bool { return strings.Contains(f.What, ": "+e.Error()) }) {
 		s.failure = cmp.Or(s.failure, fmt.Errorf("the check has failed, which says nothing about the data: %s; "+
-			"run it as the user of the node, with the node's limits of memory and open files", f.What))
+			"run it as the node's user, with the node's limits of memory and open files", f.What))
 		return
 	}
 	s.Examiner.Fault(f)
@@ -160,7 +160,7 @@ func (d directory) identify() (Driver, Directory, error) {
 	case err != nil:
 		return Driver{}, found, fmt.Errorf("%w: %w; use the program that wrote it", ErrForeign, err)
 	case !driver.Durable:
-		return Driver{}, found, fmt.Errorf("%w: the engine %q keeps nothing on a disk; there is nothing to check", ErrForeign, driver.Name)
+		return Driver{}, found, fmt.Errorf("%w: the engine %q keeps nothing on disk; there is nothing to check", ErrForeign, driver.Name)
 	case !slices.Contains(names, driver.Name):
 		return Driver{}, found, fmt.Errorf("%w: the engine's folder %q is missing; put it back, or start the node with another directory as one whose disk was lost", ErrDamaged, driver.Name)
 	}

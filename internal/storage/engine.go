@@ -30,7 +30,7 @@ var (
 	ErrForeign = errors.New("data directory is not this node's")
 	// ErrKeyFile means that the data is encrypted and Options.KeyFile does not have its
 	// key, or that the data is not encrypted and there is a key file.
-	ErrKeyFile = errors.New("the encryption key file does not fit")
+	ErrKeyFile = errors.New("the encryption key file does not match")
 	// ErrDamaged means that files of the data directory are missing, or that its
 	// identity is unreadable.
 	ErrDamaged = errors.New("data directory is damaged")

@@ -119,7 +119,7 @@ func decodeIdentity(b []byte) (Identity, error) {
 	case err != nil:
 		return Identity{}, err
 	case format > Format:
-		return Identity{}, fmt.Errorf("%w: it has format %d, and this program knows up to %d; use the newer program that wrote it, or another directory (see %s)", ErrForeign, format, Format, identityName)
+		return Identity{}, fmt.Errorf("%w: it has format %d, and this program supports up to %d; use the newer program that wrote it, or another directory (see %s)", ErrForeign, format, Format, identityName)
 	case format < 1:
 		return Identity{}, fmt.Errorf("%w: its identity has format %d; the first is 1", ErrDamaged, format)
 	case f.Engine == "":

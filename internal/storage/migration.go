@@ -52,7 +52,7 @@ func decodeMigration(b []byte) (Migration, error) {
 	case err != nil:
 		return Migration{}, err
 	case format > migrationFormat:
-		return Migration{}, fmt.Errorf("%w: its %s has format %d, and this program knows up to %d; use the newer program that wrote it",
+		return Migration{}, fmt.Errorf("%w: its %s has format %d, and this program supports up to %d; use the newer program that wrote it",
 			ErrForeign, migrationName, format, migrationFormat)
 	case format < 1 || f.From == "" || f.To == "" || f.From == f.To:
 		return Migration{}, fmt.Errorf("%w: its %s has format %d and the engines %q and %q; it must have format 1 and two different engines", ErrDamaged, migrationName, format, f.From, f.To)
@@ -67,11 +67,11 @@ func (m *Migration) halfDoneError() error {
 	to, encrypts := PlainName(m.To)
 	switch {
 	case from != to:
-		return fmt.Errorf("%w: its migration from the engine %q to %q is half done; complete it with dynamo migrate, or configure %q until then", ErrForeign, from, to, from)
+		return fmt.Errorf("%w: its migration from the engine %q to %q is unfinished; complete it with dynamo migrate, or configure %q until then", ErrForeign, from, to, from)
 	case encrypts:
-		return fmt.Errorf("%w: its encryption is half done; complete it with dynamo migrate, or do not set encryption-key-file until then", ErrForeign)
+		return fmt.Errorf("%w: its encryption is unfinished; complete it with dynamo migrate, or do not set encryption-key-file until then", ErrForeign)
 	}
-	return fmt.Errorf("%w: its decryption is half done; complete it with dynamo migrate, or set encryption-key-file until then", ErrForeign)
+	return fmt.Errorf("%w: its decryption is unfinished; complete it with dynamo migrate, or set encryption-key-file until then", ErrForeign)
 }
 
 // saveMigration replaces the migration file atomically, and makes it durable.

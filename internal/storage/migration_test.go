@@ -97,7 +97,7 @@ func TestOfflineRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for dir, want := range map[string]string{
-		"":      "no data directory is named",
+		"":      "no data directory is specified",
 		"none":  "no such data directory",
 		"empty": "it has no identity.json",
 		"other": `it holds "things"`,

@@ -25,7 +25,7 @@ type Offline struct {
 func HoldOffline(o Options, drivers ...Driver) (*Offline, error) {
 	o = o.WithDefaults()
 	if o.Dir == "" {
-		return nil, errors.New("no data directory is named")
+		return nil, errors.New("no data directory is specified")
 	}
 	d, err := o.directory(drivers)
 	if err = cmp.Or(err, o.readKeys()); err != nil {

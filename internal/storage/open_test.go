@@ -108,7 +108,7 @@ func TestOpenMemory(t *testing.T) {
 // TestOptions checks that all invalid options are reported at once.
 func TestOptions(t *testing.T) {
 	_, _, err := open(storage.Options{Engine: "green", Node: "n~1", CacheBytes: -1})
-	for _, want := range []string{`"green" is not known; there are: red, blue, memory`, `node ID "n~1"`, "cache size is -1 bytes"} {
+	for _, want := range []string{`"green" is unknown; the engines are red, blue, memory`, `node ID "n~1"`, "cache size is -1 bytes"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v does not contain %q", err, want)
 		}

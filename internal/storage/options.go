@@ -220,5 +220,5 @@ func FindDriver(name string, drivers []Driver) (Driver, error) {
 		}
 		names = append(names, d.Name)
 	}
-	return Driver{}, fmt.Errorf("storage engine %q is not known; there are: %s", name, strings.Join(names, ", "))
+	return Driver{}, fmt.Errorf("storage engine %q is unknown; the engines are %s", name, strings.Join(names, ", "))
 }

@@ -44,7 +44,7 @@ func TestDrainDatacentre(t *testing.T) {
 
 	us[2].kill()
 	us[2].restart()
-	expect(us[2], "dynamo leave --datacentre us --wait", "us is leaving already")
+	expect(us[2], "dynamo leave --datacentre us --wait", "us is already leaving")
 	expect(us[2], "dynamo layout cancel", "us stays in the cluster")
 	us[0].awaitMetric("dynamo_serving", 1)
 	expect(us[0], "dynamo put k v", "exit 0")

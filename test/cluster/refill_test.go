@@ -155,10 +155,10 @@ func TestRefillWaitsForDeadOwner(t *testing.T) {
 	n2.stop()
 	n3.stop()
 	n3.restart()
-	const waits = "n3 refills its disk: 64 of 64 partitions left"
+	const waits = "n3 is refilling its disk: 64 of 64 partitions left"
 	untilRarely(t, "n1 to show the refill", func() error {
 		out := n1.run("", "dynamo status")
-		return unless(strings.Contains(out, waits) && strings.Contains(out, "it waits for n2") && strings.Contains(out, "strict quorums fail"), "%s", out)
+		return unless(strings.Contains(out, waits) && strings.Contains(out, "it is waiting for n2") && strings.Contains(out, "strict quorums fail"), "%s", out)
 	})
 	n3.awaitMetric("dynamo_refill_partitions_pending", 64)
 	for query, want := range map[string]int{"": http.StatusOK, "?filled=true": http.StatusServiceUnavailable} {
@@ -177,7 +177,7 @@ func TestRefillWaitsForDeadOwner(t *testing.T) {
 	}
 	n1.run("", advised[1])
 	n1.run("", "dynamo layout --wait")
-	if out := n1.run("", "dynamo status --check"); strings.Contains(out, "refills") {
+	if out := n1.run("", "dynamo status --check"); strings.Contains(out, "is refilling") {
 		t.Errorf("after the removal, the status is\n%s", out)
 	}
 }

@@ -421,7 +421,7 @@ func (o *pods) install() (cluster string) {
 			if err != nil {
 				return err
 			}
-			return unless(strings.Contains(s.WaitsFor, "it hears only"), "it waits for %q", s.WaitsFor)
+			return unless(strings.Contains(s.WaitsFor, "it has found only"), "it waits for %q", s.WaitsFor)
 		})
 	}
 	killed := order[o.rng.IntN(2)]

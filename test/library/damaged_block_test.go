@@ -162,7 +162,7 @@ func TestDamagedBlockOfOnlyCopy(t *testing.T) {
 			_, _ = h.node.Get(t.Context(), fmt.Sprint("k", i))
 		}
 		l.await("the node to stop", func() bool { return h.node.Err() != nil })
-		if text := log.String(); !strings.Contains(h.node.Err().Error(), "restore a backup") || strings.Count(text, "the node restarts") != 1 || strings.Contains(text, "the node discards") {
+		if text := log.String(); !strings.Contains(h.node.Err().Error(), "restore a backup") || strings.Count(text, "the node is restarting") != 1 || strings.Contains(text, "the node discards") {
 			t.Errorf("the node ends with %v:\n%s", h.node.Err(), text)
 		}
 		_ = h.node.Stop() // it has failed

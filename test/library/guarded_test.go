@@ -142,7 +142,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 		wantError(t, errorOf(keysOf(s.Keys(ctx, "", store.WithDatabase(2)))), store.ErrInvalidRequest, "only allowed for guarded keys")
 		wantError(t, errorOf(keysOf(s.GuardedKeys(ctx, "", store.WithR(1)))), store.ErrInvalidRequest, "do not apply to guarded keys")
 		wantError(t, errorOf(s.Guarded("").Get(ctx)), store.ErrInvalidRequest, "the key is empty")
-		wantError(t, errorOf(g.Put(ctx, nil, store.WithExpires(time.Unix(5, 0)))), store.ErrInvalidRequest, "which is past")
+		wantError(t, errorOf(g.Put(ctx, nil, store.WithExpires(time.Unix(5, 0)))), store.ErrInvalidRequest, "which is in the past")
 		largest := bytes.Repeat([]byte("v"), core.MaxGuardedBytes)
 		wantError(t, errorOf(g.Put(ctx, append(largest, 'v'))), store.ErrTooLarge)
 		wantGuarded(t, g, string(largest), must(g.Put(ctx, largest))(t))

@@ -23,8 +23,8 @@ var describedLogLines = map[string]string{
 	"The log names the sender":                "malformed message from peer",
 	"the log says where":                      "scrubbing found damage",
 	"If the log has a `clock_jump`":           "its clock was set ahead",
-	"the nodes log the client's address":      "the certificate of a client expires",
-	"`dynamo status` and the log say why":     "the file of users is wrong",
+	"the nodes log the client's address":      "a client certificate expires",
+	"`dynamo status` and the log say why":     "the users file is wrong",
 	"keeps its certificate and logs why":      "changed certificate files cannot be used",
 	"logs an error, rebuilds the tree or the": "did not match the stored records",
 }

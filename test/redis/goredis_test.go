@@ -61,7 +61,7 @@ func TestGoRedis(t *testing.T) {
 	}
 
 	// A condition would be no lock here. The error says why.
-	if err := db.SetNX(ctx, "lock", "mine", time.Minute).Err(); err == nil || !strings.Contains(err.Error(), "it would be no lock") {
+	if err := db.SetNX(ctx, "lock", "mine", time.Minute).Err(); err == nil || !strings.Contains(err.Error(), "it would not work as a lock") {
 		t.Errorf("SETNX: %v", err)
 	}
 }

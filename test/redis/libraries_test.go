@@ -25,7 +25,7 @@ func TestLibraries(t *testing.T) {
 		"Libraries.java": {[]string{"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"}, nil},
 		"php.php": {[]string{"php"}, []string{
 			"DEL in database 3: a script uses a key that is not in KEYS",
-			"FLUSHDB in database 1: the databases 0 and 1 cannot be flushed",
+			"FLUSHDB in database 1: databases 0 and 1 cannot be flushed",
 			"SUNIONSTORE in database 3: a script cannot call this command",
 		}},
 	} {

@@ -28,7 +28,7 @@ func TestAddressesOfKeys(t *testing.T) {
 		c.put(0, k.key, fmt.Sprint("<u>value ", i))
 	}
 	p := browser.Open(t, c.url(), browser.Options{})
-	list(p, "<u>", "5 keys in all")
+	list(p, "<u>", "5 keys in total")
 	p.WaitText("#list-title", "<u>")
 	wantTrue(t, p, noMarkup+` && document.title === "keys <u>… · n1 · Dynamo" && location.hash === "#list=%3Cu%3E"`)
 	var links map[string]string
@@ -48,7 +48,7 @@ func TestAddressesOfKeys(t *testing.T) {
 
 	p.Eval(`location.hash = "#list=%3Cu%3E%FF"`, nil)
 	p.Click("#list")
-	waitList(p, "1 key in all")
+	waitList(p, "1 key in total")
 }
 
 func TestBackAndForward(t *testing.T) {
@@ -59,7 +59,7 @@ func TestBackAndForward(t *testing.T) {
 	p.Click("#member-n2")
 	showKey(p, "a", "a does not exist")
 	p.Press(kb.Enter) // the same view again is no further step
-	list(p, "5", "1 key in all")
+	list(p, "5", "1 key in total")
 
 	steps := []struct{ hash, title, part, text string }{
 		{"", "", "#members", "n3"},
@@ -81,7 +81,7 @@ func TestBackAndForward(t *testing.T) {
 	// Addresses as people type them.
 	for _, typed := range []struct{ hash, part, text string }{
 		{"#key=50% ä&b", "#content", "typed"},
-		{"#node=<u>n9", "#member", "<u>n9 is no member"},
+		{"#node=<u>n9", "#member", "<u>n9 is not a member"},
 		{"#keys=a", "#unknown:not([hidden])", "no such page"},
 		{"#node=n3", "#member", "Node n3"},
 		{"#list=a&in=16", "#unknown:not([hidden])", "from 1 to 15"},

@@ -145,7 +145,7 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   if (response.status < 400) return response;
   const body: { error?: { code: string; message: string; outcome?: string } } = await response.json().catch(() => ({}));
   const message = body.error?.message ?? `the answer has the status ${response.status}`;
-  const outcome = body.error?.outcome === "unknown" ? " (the write may be stored or not)" : "";
+  const outcome = body.error?.outcome === "unknown" ? " (the write may or may not be stored)" : "";
   throw new Refusal(body.error?.code ?? "", message + outcome, response.headers);
 }
 

@@ -111,7 +111,7 @@ class Chart {
   private drawLegend(): void {
     const time = this.times[this.shownIndex()];
     if (time === undefined) {
-      fill(this.legend, "The first values come in a few seconds.");
+      fill(this.legend, "The first values appear in a few seconds.");
       return;
     }
     fill(
@@ -143,11 +143,11 @@ export class Charts {
   };
 
   private readonly charts = [
-    new Chart("requests", "Requests a second", this.choose),
+    new Chart("requests", "Requests per second", this.choose),
     new Chart("p50_ms", "Latency p50, in ms", this.choose),
     new Chart("p99_ms", "Latency p99, in ms", this.choose),
-    new Chart("failures", "Failures a second", this.choose),
-    new Chart("repairs", "Repaired copies a second", this.choose),
+    new Chart("failures", "Failures per second", this.choose),
+    new Chart("repairs", "Repaired copies per second", this.choose),
   ];
 
   constructor() {

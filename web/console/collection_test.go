@@ -20,13 +20,13 @@ func TestCollections(t *testing.T) {
 		}
 	}
 	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/kv/`)})
-	list(p, "user/", "1 key and 2 collections in all")
+	list(p, "user/", "1 key and 2 collections in total")
 	wantListed(t, p, "user/7/inbox | collection", "user/7/name | collection", "user/7/name")
 	p.Click("#list-count")
-	waitList(p, "1 key and 2 collections with 153 rows in all")
+	waitList(p, "1 key and 2 collections with 153 rows in total")
 	wantListed(t, p, "user/7/inbox | 152 rows", "user/7/name | 1 row", "user/7/name")
 	chooseScope(p, "collections")
-	waitList(p, "2 collections in all")
+	waitList(p, "2 collections in total")
 
 	p.Click("#keys a")
 	p.WaitText("#content", "user/7/inbox is a collection with 152 rows")
@@ -35,7 +35,7 @@ func TestCollections(t *testing.T) {
 	waitList(p, "1 to 100")
 	p.Eval(`window.confirm = () => true; history.back()`, nil)
 	p.Click("#delete-rows")
-	p.WaitText("#outcome", "The collection is deleted.")
+	p.WaitText("#outcome", "The collection was deleted.")
 	p.WaitText("#content", "user/7/inbox does not exist")
 	if rows, err := c.nodes[1].Collection("user/7/inbox").Count(t.Context(), dynamo.Range{}); rows != 0 || err != nil {
 		t.Errorf("%d rows are left: %v", rows, err)

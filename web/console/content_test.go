@@ -56,10 +56,10 @@ func TestTypes(t *testing.T) {
 
 	showKey(p, "user", "user is a map with 2 fieldsIt expires ")
 	p.WaitText(".entries", "<u>name<u>Ada")
-	p.WaitText(".entries", `\xff… (4.9 KiB in all)Download`)
+	p.WaitText(".entries", `\xff… (4.9 KiB in total)Download`)
 	wantTrue(t, p, noMarkup+" && "+fitsPhone)
 
-	list(p, "", "4 keys in all")
+	list(p, "", "4 keys in total")
 	wantTrue(t, p, fitsPhone)
 	p.Click("#keys a")
 	p.WaitText("#content", long+" has one value")
@@ -73,7 +73,7 @@ func TestLargeValue(t *testing.T) {
 	value := strings.Repeat("€", 1<<20/3)
 	c.put(0, "large", value)
 	p := browser.Open(t, c.url()+"#key=large", browser.Options{})
-	p.WaitText("#content .value", "€… (1024.0 KiB in all)")
+	p.WaitText("#content .value", "€… (1024.0 KiB in total)")
 	wantTrue(t, p, `document.querySelector("#content").textContent.length < 20_000`)
 
 	dir := t.TempDir()

@@ -31,13 +31,13 @@ export function drawCopies(explanation: Explanation, siblings: Sibling[]): Child
     .filter(({ role, held }) => role !== "fallback" || held?.hint || held?.copy.siblings.length)
     .map(({ id, role, datacentre, status, error, missing, refilling, held }): KeyCopy => {
       const hint = held?.hint && { owners: held.hint.owners.map((owner) => owner.id), versions: versionsOf(held.hint.kept) };
-      const why = refilling ? "; it refills its disk" : "";
+      const why = refilling ? "; it is refilling its disk" : "";
       const silence = error?.startsWith("no answer") ? error : `no answer: ${error}`;
-      const problem = error ? silence : missing ? `misses ${plural(missing, "version")}${why}` : undefined;
+      const problem = error ? silence : missing ? `is missing ${plural(missing, "version")}${why}` : undefined;
       const where = datacentre ? ` in ${datacentre}` : "";
       return { node: id, role: role + where, health: healthOf(status), versions: versionsOf(held?.copy), hint, problem };
     });
-  const verdict = explanation.equal ? "all owners store the same" : "the owners differ, or some have not answered";
+  const verdict = explanation.equal ? "all owners store the same data" : "the owners differ, or some have not answered";
   return [el("h3", {}, `Partition ${explanation.partition}: ${verdict}`), drawKey(copies)];
 }
 

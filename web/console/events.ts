@@ -9,7 +9,7 @@ import { addressOf } from "./route.ts";
 /** Shows the events that the node observer has noticed, the latest first. With a member, it shows only those about it. */
 export function drawEvents(events: ClusterEvent[], observer: string, member: string): void {
   const shown = events.filter(({ node }) => member === "" || node === member).reverse();
-  update(byId("observer", HTMLElement), observer, () => `as ${observer} has seen them since its start`);
+  update(byId("observer", HTMLElement), observer, () => `as ${observer} has seen them since it started`);
   update(byId("events", HTMLElement), [shown, new Date().getDate()], () =>
     shown.length > 0 ? shown.map(drawEvent) : el("li", { class: "muted" }, "None."),
   );

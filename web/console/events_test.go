@@ -50,7 +50,7 @@ func TestEvents(t *testing.T) {
 	p := browser.Open(t, c.url(), browser.Options{})
 	for _, text := range []string{
 		"n1 has started", "n4 is a new member", "stable: 4 nodes, 3 replicas of each key", "n4 is active",
-		"n3 has stopped", "n3 has started with an empty disk", "n3 refills its disk with 48 partitions", "n3 has refilled its disk",
+		"n3 has stopped", "n3 has started with an empty disk", "n3 is refilling its disk with 48 partitions", "n3 has refilled its disk",
 	} {
 		p.WaitText("#events", text)
 	}

@@ -76,7 +76,7 @@ export function visible(bytes: Uint8Array, limit = maxShownBytes): string {
       ? String.fromCharCode(...head).replace(/[^ -~\n\t]/g, (c) => `\\x${hex(c)}`)
       : new TextDecoder("utf-8", { ignoreBOM: true }).decode(head, { stream: true }); // without a character that is cut
   const shown = text.replace(/(?![\n\t])[\p{Cc}\p{Cf}]/gu, (c) => (c < "\x80" ? `\\x${hex(c)}` : `\\u{${hex(c)}}`));
-  return bytes.length > limit ? `${shown}… (${size(bytes.length)} in all)` : shown;
+  return bytes.length > limit ? `${shown}… (${size(bytes.length)} in total)` : shown;
 }
 
 /** Returns a key as one line of text. */

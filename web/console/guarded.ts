@@ -40,7 +40,7 @@ async function readOne(key: Bytes, database: number): Promise<GuardedKey[]> {
 
 export function drawGuarded({ database, value }: GuardedKey): HTMLElement[] {
   const heading = el("h3", {}, `Guarded key in database ${database}`);
-  if (!value) return [heading, el("p", { class: "muted" }, "It is a set or a hash. A client of Redis can read it.")];
+  if (!value) return [heading, el("p", { class: "muted" }, "It is a set or a hash. A Redis client can read it.")];
   const detail = `${size(value.data.length)}, ${expiryOf(value.expires)}`;
   const version = drawVersion({ dot: `version ${value.version}`, value: visible(value.data), detail });
   return [heading, el("div", { class: "sibling" }, version, drawDownload(value.data))];

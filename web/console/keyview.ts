@@ -72,7 +72,7 @@ async function show(key: Name, notes: HTMLElement[]): Promise<void> {
       mayHaveRows(rows) &&
       el("p", { class: "muted" }, "The copies below are those of the ordinary key. Open a row to see its copies."),
     explanation && drawCopies(explanation, siblingsOf(content)),
-    rights?.admin === false && el("p", { class: "muted" }, "You need the right admin to see what each node stores."),
+    rights?.admin === false && el("p", { class: "muted" }, "You need the admin right to see what each node stores."),
   );
 }
 
@@ -83,11 +83,11 @@ function siblingsOf(content: Content | undefined): Sibling[] {
 function drawContent(found: Found): Child {
   const { key, content, rights } = found;
   const heading = (text: string) => el("h2", {}, el("code", {}, titleOf(key)), ` ${text}`);
-  if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
+  if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the read right");
   if (content.type === "values") {
     const count = content.siblings.length;
     const nothingElse = found.guarded?.length === 0 && found.rows && !mayHaveRows(found.rows);
-    const none = nothingElse ? "does not exist" : "is no ordinary key";
+    const none = nothingElse ? "does not exist" : "is not an ordinary key";
     const summary = [none, isCounter(found) ? "is a counter" : "has one value"][count] ?? `has ${count} siblings`;
     return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
   }
@@ -103,7 +103,7 @@ function drawCollection({ key, rights, rows }: Found): Child {
   const deleteRows = () => {
     if (!confirm(`Delete the collection ${titleOf(key)} with ${describeRows(rows)}?`)) return;
     fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Deleting the rows… Keep this page open."));
-    void change(key, "The collection is deleted.", sweep("DELETE", key.key));
+    void change(key, "The collection was deleted.", sweep("DELETE", key.key));
   };
   return [
     el("h2", {}, el("code", {}, titleOf(key)), ` is a collection with ${describeRows(rows)}`),
@@ -131,7 +131,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
   const detail = `${size(sibling.data.length)}, written${origin} on ${moment(sibling.timestamp)}, ${expiryOf(sibling.expires)}`;
   const colour = Math.max(0, [...new Set(versions.map(dotOf))].sort().indexOf(dot)); // as on the cards of the nodes
   const keep = () =>
-    change(key, "The other siblings are replaced.", put(key, content, sibling.data, { expires: sibling.expires }));
+    change(key, "The other siblings were replaced.", put(key, content, sibling.data, { expires: sibling.expires }));
   return el(
     "div",
     { class: "sibling" },
@@ -144,10 +144,10 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
 }
 
 function drawEditor({ key, content, rights, guarded, rows }: Found): Child {
-  if (!rights.write) return el("p", { class: "muted" }, "You need the right write to change this key.");
+  if (!rights.write) return el("p", { class: "muted" }, "You need the write right to change this key.");
   if (rights.read && !content) return null; // a write would replace values that the user has not seen
   const siblings = siblingsOf(content);
-  const deleteKey = () => confirm(`Delete the key ${titleOf(key)}?`) && change(key, "The key is deleted.", remove(key, content));
+  const deleteKey = () => confirm(`Delete the key ${titleOf(key)}?`) && change(key, "The key was deleted.", remove(key, content));
   const missing = content?.type === "values" && siblings.length === 0;
   const deleteButton = el(
     "button",
@@ -161,7 +161,7 @@ function drawEditor({ key, content, rights, guarded, rows }: Found): Child {
   const ttl = el("input", { id: "ttl", placeholder: "never, or 30m", size: 12 });
   const submit = (event: Event) => {
     event.preventDefault();
-    const done = merges ? "The siblings are merged." : "The value is stored.";
+    const done = merges ? "The siblings were merged." : "The value was stored.";
     void change(key, done, put(key, content, value.value, { ttl: ttl.value.trim() }));
   };
   const others = [guarded?.length && "guarded keys", rows?.count && "rows"].filter(Boolean).join(" and ");

@@ -68,7 +68,7 @@ func TestListPageByPage(t *testing.T) {
 	waitList(p, "101 to 200")
 	second := listed(p)
 	p.Click("#next")
-	waitList(p, "250 keys in all")
+	waitList(p, "250 keys in total")
 	p.WaitText("#range", "201 to 250")
 	wantTrue(t, p, `document.querySelector("#next").disabled`)
 	got = slices.Concat(got, second, listed(p))
@@ -101,19 +101,19 @@ func TestListGuardedKeys(t *testing.T) {
 		must(t, err)
 	}
 	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/(kv|guarded)/`)})
-	list(p, "job/", "3 keys in all")
+	list(p, "job/", "3 keys in total")
 	wantListed(t, p, "job/2 | guarded, db 1", "job/10", "job/10 | guarded, db 15")
 	for scope, want := range map[string][]string{
 		"ordinary": {"job/10"}, "guarded": {"job/2 | guarded, db 1", "job/10 | guarded, db 15"}, "15": {"job/10 | guarded, db 15"},
 	} {
 		chooseScope(p, scope)
-		waitList(p, "in all")
+		waitList(p, "in total")
 		wantListed(t, p, want...)
 		wantTrue(t, p, `location.hash === "#list=job/&in=`+scope+`"`)
 	}
 	p.Navigate(c.url() + "?again#list=&in=1")
 	p.Click("#list-run")
-	waitList(p, "2 keys in all")
+	waitList(p, "2 keys in total")
 	p.Click("#keys a")
 	p.WaitText("#content", "Guarded key in database 1")
 }
@@ -162,7 +162,7 @@ func TestListStopsAndContinues(t *testing.T) {
 	p.Click("#list-run")
 	waitList(p, "<b>busy</b>")
 	p.Click("#list-run")
-	waitList(p, "1 key in all")
+	waitList(p, "1 key in total")
 	wantListed(t, p, "rare")
 }
 
@@ -178,14 +178,14 @@ func TestListRows(t *testing.T) {
 	p := browser.Open(t, c.url()+"#list=inbox/7", browser.Options{})
 	p.WaitText("#list-run", "List them")
 	chooseScope(p, "rows")
-	waitList(p, "3 rows in all")
+	waitList(p, "3 rows in total")
 	wantListed(t, p, "10", "9", "a&row=b")
 	p.Click("#keys li:last-child a")
 	p.WaitText("#content", "inbox/7, row a&row=b has one value")
 	p.WaitText("#copies", "all owners store the same")
 	p.Type("#value", "new")
 	p.Click("#put")
-	p.WaitText("#outcome", "The value is stored.")
+	p.WaitText("#outcome", "The value was stored.")
 	if got, err := inbox.Get(t.Context(), "a&row=b"); err != nil || len(got.Values) != 1 || string(got.Values[0].Data) != "new" {
 		t.Errorf("the row has %v, %v", got, err)
 	}

@@ -121,13 +121,14 @@ export class ListView {
 
   private describe(): string {
     const { keys, place } = this.listing;
-    if (this.listing.scope === "rows") return this.started ? `${plural(keys.length, "row")} ${place ? "so far" : "in all"}` : "";
+    if (this.listing.scope === "rows")
+      return this.started ? `${plural(keys.length, "row")} ${place ? "so far" : "in total"}` : "";
     const onlyCollections = this.listing.scope === "collections";
-    if (!this.started && onlyCollections) return "A list asks all partitions of the cluster.";
-    if (!this.started) return "A list reads all keys of the cluster, also those without the prefix.";
+    if (!this.started && onlyCollections) return "Listing queries all partitions of the cluster.";
+    if (!this.started) return "Listing reads all keys in the cluster, even those without the prefix.";
     if (!place && this.listing.incomplete) return `${this.describeFound()} found`;
     if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
-    if (!place) return `${this.describeFound()} in all`;
+    if (!place) return `${this.describeFound()} in total`;
     const guarded = `the guarded keys in database ${place.database}`;
     const source = { 0: "the ordinary keys", [collections]: "the collections" }[place.database] ?? guarded;
     return `${this.describeFound()} so far, in ${Math.floor(100 * place.share)} % of ${source}`;

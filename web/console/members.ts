@@ -68,9 +68,9 @@ export function drawFigures({ layout, replication = [] }: Status, rows: Row[]): 
   const total = (numbers: number[]) => (numbers.length > 0 ? short(numbers.reduce((a, b) => a + b)) : "–");
   const p99 = values("p99_ms");
   return Object.entries({
-    "requests a second": total(values("requests")),
+    "requests per second": total(values("requests")),
     "highest p99": p99.length > 0 ? `${short(Math.max(...p99))} ms` : "–",
-    "hints that wait": total(rows.flatMap((row) => row.report?.hints.records ?? [])),
+    "pending hints": total(rows.flatMap((row) => row.report?.hints.records ?? [])),
     partitions: layout.partitions.toLocaleString("en"),
     "N / R / W": `${layout.replicas} / ${layout.r ?? "–"} / ${layout.w ?? "–"}`,
     ...Object.fromEntries(replication.map((link) => [`lag ${link.from} → ${link.to}`, lagOf(link.lag_seconds, link.skipped)])),
@@ -123,7 +123,7 @@ export function drawTable(rows: Row[]): HTMLElement {
 export function drawMember(id: string, rows: Row[]): Child {
   const index = rows.findIndex((row) => row.id === id);
   const row = rows[index];
-  if (!row) return el("p", { class: "note warn" }, `${id} is no member of this cluster.`);
+  if (!row) return el("p", { class: "note warn" }, `${id} is not a member of this cluster.`);
   const facts = columns.slice(1).filter(({ needed }) => !needed || needed(row));
   return [
     el("h2", { class: `swatch ${colourClass(index)}` }, `Node ${id}`),
@@ -143,7 +143,8 @@ function drawLink(id: string): HTMLElement {
 function drawRelease({ report }: Row): Child {
   if (!report) return "–";
   const { release } = report;
-  if (release === undefined) return el("span", { class: "muted", title: "Its release is too old to say its name." }, "older");
+  if (release === undefined)
+    return el("span", { class: "muted", title: "Its release is too old to report its version." }, "older");
   return el("span", { class: "release", title: release }, release);
 }
 

@@ -60,7 +60,7 @@ function collect(status: Status, overview: Overview): Note[] {
   for (const { id, report, error } of overview.nodes) {
     for (const { text, urgent, topic } of report?.notes ?? []) {
       // All nodes know of a refill, each with other figures. Those of the node that is asked match the table.
-      if (id !== status.node && status.members.some((member) => text.startsWith(`${member.id} refills `) && member.refill))
+      if (id !== status.node && status.members.some((member) => text.startsWith(`${member.id} is refilling `) && member.refill))
         continue;
       notes.set(text, { text, urgent, topic, nodes: [...(notes.get(text)?.nodes ?? []), id] });
     }

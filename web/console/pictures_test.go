@@ -66,7 +66,7 @@ func TestPictures(t *testing.T) {
 	p.WaitText("#notes", "n4 is dead")
 	p.Screenshot(filepath.Join(*pictures, "console-dead-node.png"))
 	p.Run(chromedp.EmulateViewport(390, 800))
-	list(p, "user/123", "in all")
+	list(p, "user/123", "in total")
 	p.Screenshot(filepath.Join(*pictures, "console-phone.png"))
 }
 

@@ -57,7 +57,7 @@ export function drawKind({ kind, database }: NamedKey): Child {
 /** Draws a link to a key or row. */
 export function drawKey(named: NamedKey): Child {
   if (!named.kind) return el("span", { class: "muted" }, "–");
-  if (named.hidden) return drawName(el("span", { class: "muted" }, "hidden: you need the right read"), drawKind(named));
+  if (named.hidden) return drawName(el("span", { class: "muted" }, "hidden: you need the read right"), drawKind(named));
   const key = bytesOf(named.key, named.key_base64);
   const row: Bytes | undefined = named.kind === "rows" ? bytesOf(named.row, named.row_base64) : undefined;
   const link = el("a", { href: addressOf({ view: "key", key, row }) }, nameOf(key), row && ` › ${nameOf(row)}`);

@@ -101,7 +101,7 @@ func TestLoadAndSizes(t *testing.T) {
 
 	must(t, c.nodes[2].Stop())
 	p.Click("#top-pause")
-	p.WaitText("#top-nodes .note", "The figures lack n3")
+	p.WaitText("#top-nodes .note", "The figures exclude n3")
 	p.WaitText("#clients-by-requests tbody tr", "<i>shop</i>") // the requests of the samples do not count
 	p.Run(chromedp.EmulateViewport(360, 740))
 	p.Wait(`document.documentElement.scrollWidth <= 360`)
@@ -148,7 +148,7 @@ func TestLoadAndSizesHideNames(t *testing.T) {
 	c.put(0, "cart/1", "milk")
 	c.put(0, "private/1", "v")
 	p.Type("#name", "joe"+kb.Tab+"the secret"+kb.Enter)
-	p.WaitText("#keys-by-requests", "hidden: you need the right read")
+	p.WaitText("#keys-by-requests", "hidden: you need the read right")
 	p.WaitText("#sizes-notes", "Enter a prefix that you may read")
 	p.Type("#sizes-prefix", "cart/"+kb.Enter)
 	p.WaitText("#largest", "cart/1")

@@ -143,7 +143,7 @@ function drawNodes(top: Top): Child {
   const silent = top.nodes.filter((node) => node.error);
   const answered = top.nodes.filter((node) => !node.error);
   return [
-    silent.map(({ id, error }) => el("p", { class: "note warn" }, "The figures lack ", drawNode(id), `: ${error}`)),
+    silent.map(({ id, error }) => el("p", { class: "note warn" }, "The figures exclude ", drawNode(id), `: ${error}`)),
     drawTable<NodeLoad>(answered, "No node has answered.", [
       { title: "Node", cell: (node) => drawNode(node.id) },
       { title: "Disk sync", style: "figure", cell: drawSync },

@@ -65,13 +65,13 @@ func readPEM(path string) (string, error) {
 	text := strings.Join(lines, "\n")
 	switch begins := strings.Count(text, "-----BEGIN "); {
 	case begins == 0:
-		return "", fmt.Errorf("%s has no PEM text, which begins with -----BEGIN; openssl converts other formats", path)
+		return "", fmt.Errorf("%s contains no PEM text, which begins with -----BEGIN; openssl converts other formats", path)
 	case begins != strings.Count(text, "-----END "):
 		return "", fmt.Errorf("%s is not complete: a -----BEGIN has no -----END", path)
 	case endsWithinMark(text):
 		return "", fmt.Errorf("%s is not complete: it ends within a line with -----BEGIN or -----END", path)
 	case strings.Contains(text, "ENCRYPTED"):
-		return "", fmt.Errorf("%s has a key with a password; store the key without one, in a file that only this user can read", path)
+		return "", fmt.Errorf("%s has a password-protected key; store the key without a password, in a file that only this user can read", path)
 	}
 	return text, nil
 }
@@ -186,7 +186,7 @@ func (l *loaded) checkChain(inUse *loaded, now time.Time) error {
 		chainsOf(l.client, now) != nil || chainsOf(inUse.client, now) == nil {
 		return nil
 	}
-	return errors.New("the file of the certificate is not complete: it lacks the certificates between it and a trusted authority")
+	return errors.New("the certificate file is incomplete: it lacks the certificates between it and a trusted authority")
 }
 
 // endOf returns the time from which others refuse the certificate: its own end, or that of an authority
@@ -222,7 +222,7 @@ func (l *loaded) checkNow(now time.Time) error {
 	switch {
 	case l.from.IsZero():
 	case now.Before(l.from):
-		return fmt.Errorf("the certificate is valid only from %s on", l.from.Format(time.RFC3339))
+		return fmt.Errorf("the certificate is not valid until %s", l.from.Format(time.RFC3339))
 	case now.After(l.until):
 		return errors.New("the certificate or its authority expired at " + l.until.Format(time.RFC3339))
 	}

@@ -56,7 +56,7 @@ func OpenAuthority(cert, key string) (*Authority, error) {
 		return nil, fmt.Errorf("%s with the key %s: %w", cert, key, err)
 	}
 	if !pair.Leaf.IsCA {
-		return nil, fmt.Errorf("%s is not the certificate of an authority", cert)
+		return nil, fmt.Errorf("%s is not a CA certificate", cert)
 	}
 	return &Authority{pair.Leaf, pair.PrivateKey}, nil
 }

@@ -82,13 +82,13 @@ func TestCertificates(t *testing.T) {
 	if left := time.Until(c.Status().Until); left > 10*time.Hour {
 		t.Errorf("the certificate ends in %v, after its authority", left)
 	}
-	if _, err := Open(Options{Files: client, Node: "n1"}); err == nil || !strings.Contains(err.Error(), "not that of a node") {
+	if _, err := Open(Options{Files: client, Node: "n1"}); err == nil || !strings.Contains(err.Error(), "not a node certificate") {
 		t.Errorf("a node with the certificate of a client: %v", err)
 	}
 	if _, err := Open(Options{Files: f.node("n2"), Node: "n1"}); err == nil || !strings.Contains(err.Error(), "for the node n2, and this is n1") {
 		t.Errorf("a node with the certificate of another one: %v", err)
 	}
-	if _, err := OpenAuthority(client.Cert, client.Key); err == nil || !strings.Contains(err.Error(), "not the certificate of an authority") {
+	if _, err := OpenAuthority(client.Cert, client.Key); err == nil || !strings.Contains(err.Error(), "not a CA certificate") {
 		t.Errorf("a client as authority: %v", err)
 	}
 }
@@ -176,7 +176,7 @@ func TestRule(t *testing.T) {
 		"no TLS while moving":            {moving, nil, "all", ""},
 		"no certificate":                 {moving, new(tls.ConnectionState), "", "no certificate"},
 		"an unverified one":              {strict, &tls.ConnectionState{PeerCertificates: named("dynamo://node/n1").VerifiedChains[0]}, "", "no certificate"},
-		"a client":                       {moving, named("spiffe://a/b", "dynamo://client/n1"), "", "not that of a node"},
+		"a client":                       {moving, named("spiffe://a/b", "dynamo://client/n1"), "", "not a node certificate"},
 		"a node":                         {strict, named("spiffe://a/b", "dynamo://node/n1"), "n1", ""},
 		"several nodes":                  {strict, named("dynamo://node/n1", "dynamo://node/n2"), "n1, n2", ""},
 		"an invalid node beside another": {strict, named("dynamo://node/n1", "dynamo://node/n1%2Fx"), "", "has the name"},

@@ -44,7 +44,7 @@ func nodesIn(c *x509.Certificate) (Nodes, error) {
 		nodes = append(nodes, n)
 	}
 	if nodes == nil {
-		return nil, errors.New("the certificate is not that of a node, which has a URI name such as " + nodePrefix + "n1")
+		return nil, errors.New("the certificate is not a node certificate, which has a URI name such as " + nodePrefix + "n1")
 	}
 	return nodes, nil
 }

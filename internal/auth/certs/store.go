@@ -111,7 +111,7 @@ func (s *Store) refresh(now time.Time) {
 	switch {
 	case err != nil && err.Error() == old.fault:
 	case err != nil:
-		s.options.Logger.Warn("changed certificate files cannot be used; the node keeps the certificate that it has", "error", err)
+		s.options.Logger.Warn("changed certificate files cannot be used; the node keeps its current certificate", "error", err)
 		kept := *old
 		kept.fault = err.Error()
 		s.current.Store(&kept)

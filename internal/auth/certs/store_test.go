@@ -44,9 +44,9 @@ func TestTextFormats(t *testing.T) {
 		"indented":        {func(s string) string { return "  " + strings.ReplaceAll(s, "\n", " \n\t") }, ""},
 		"with a comment":  {func(s string) string { return "subject=Zürich\n" + s }, ""},
 		"half":            {func(s string) string { return s[:len(s)/2] }, "is not complete"},
-		"empty":           {func(string) string { return "" }, "has no PEM text"},
+		"empty":           {func(string) string { return "" }, "contains no PEM text"},
 		"another file":    {func(string) string { return strings.Repeat("log\n", maxFileBytes/4+1) }, "more than"},
-		"a password":      {func(s string) string { return strings.ReplaceAll(s, "PRIVATE", "ENCRYPTED PRIVATE") + "ENCRYPTED" }, "without one"},
+		"a password":      {func(s string) string { return strings.ReplaceAll(s, "PRIVATE", "ENCRYPTED PRIVATE") + "ENCRYPTED" }, "without a password"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other := Files{Cert: filepath.Join(t.TempDir(), "cert"), Key: filepath.Join(t.TempDir(), "key"), CA: filepath.Join(t.TempDir(), "ca")}
@@ -154,7 +154,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(-3*time.Hour), time.Hour))
 		w.want("a certificate that has ended", second, "expired at", 1)
 		f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(time.Hour+10*time.Second), time.Hour))
-		w.want("one that begins later", second, "is valid only from", 1)
+		w.want("one that begins later", second, "is not valid until", 1)
 		time.Sleep(10 * time.Second)
 		if w.serial() == second {
 			t.Error("the certificate is not used after its begin")
@@ -257,7 +257,7 @@ func TestCutChain(t *testing.T) {
 		if err := os.WriteFile(files.Cert, leaf, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w.want("without the intermediate authority", w.serial(), "is not complete", 1)
+		w.want("without the intermediate authority", w.serial(), "is incomplete", 1)
 		if n := len(w.Config().Certificates[0].Certificate); n != 2 {
 			t.Errorf("the node shows %d certificates", n)
 		}
@@ -282,7 +282,7 @@ func TestInvalidCertificate(t *testing.T) {
 			}
 		}
 		files := f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(3*time.Hour), 100*time.Hour))
-		want(files, "valid only from")
+		want(files, "not valid until")
 		time.Sleep(3 * time.Hour)
 		want(files, "")
 		time.Sleep(8 * time.Hour)

@@ -36,7 +36,7 @@ func (c Credentials) CheckPath(addr string, encrypted bool) error {
 	if c.Name == "" || encrypted || IsLoopback(addr) {
 		return nil
 	}
-	return fmt.Errorf("without TLS others could read the secret on its way to %s; turn TLS on", addr)
+	return fmt.Errorf("without TLS others could read the secret in transit to %s; turn TLS on", addr)
 }
 
 // IsLoopback reports whether only this machine can reach an address.

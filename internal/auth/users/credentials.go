@@ -24,7 +24,7 @@ func ReadCredentials(path string) (credentials.Credentials, error) {
 func ReadSecret(path string) (string, error) {
 	text, err := readText(path)
 	if err == nil && strings.Contains(text, "\n") {
-		err = fmt.Errorf("%s must have the secret in one line, and nothing else", path)
+		err = fmt.Errorf("%s must have the secret on one line, and nothing else", path)
 	}
 	return text, err
 }

@@ -78,7 +78,7 @@ func readContent(path string) (content []byte, err error) {
 	defer func() { _ = f.Close() }() // after reading only
 	content, err = io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err == nil && len(content) > maxFileBytes {
-		err = fmt.Errorf("%s has more than %d bytes, so it is not a file of users", path, maxFileBytes)
+		err = fmt.Errorf("%s has more than %d bytes, so it is not a users file", path, maxFileBytes)
 	}
 	return content, err
 }
@@ -101,7 +101,7 @@ func Parse(content []byte) (*File, error) {
 		}
 		user, err := parseLine(text)
 		if err == nil && user != nil && lines[user.Name] > 0 {
-			err = fmt.Errorf("the user %s is already in line %d", user.Name, lines[user.Name])
+			err = fmt.Errorf("the user %s is already on line %d", user.Name, lines[user.Name])
 		}
 		if err != nil {
 			faults = append(faults, fmt.Errorf("line %d: %w", i+1, err))
@@ -113,7 +113,7 @@ func Parse(content []byte) (*File, error) {
 		f.lines = append(f.lines, line{text, user})
 	}
 	if more := len(faults) - maxFaults; more > 0 {
-		faults = append(faults[:maxFaults], fmt.Errorf("and %d more faults", more))
+		faults = append(faults[:maxFaults], fmt.Errorf("and %d more errors", more))
 	}
 	return f, errors.Join(faults...)
 }
@@ -169,9 +169,9 @@ func (f *File) doubt() error {
 	case f.proven:
 		return nil
 	case strings.TrimSpace(f.text) == "":
-		return errors.New("the file is empty; copy it again, or write the line '" + textfile.LastLine + "' into it if there shall be no users")
+		return errors.New("the file is empty; copy it again, or write the line '" + textfile.LastLine + "' into it if there should be no users")
 	case !strings.HasSuffix(f.text, "\n"):
-		return errors.New("the last line has no end, so it may be cut off; copy the file again, or end the line")
+		return errors.New("the last line has no line break, so it may be truncated; copy the file again, or end the line")
 	}
 	return nil
 }

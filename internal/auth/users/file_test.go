@@ -107,7 +107,7 @@ func TestFaultsOfFile(t *testing.T) {
 		"a secret in place of a hash": {"ann secret read", "line 1: the second word must be an argon2id hash"},
 		"no hash":                     {"# users\nann", "line 2: a line must have a name"},
 		"a name":                      {"a:b " + hash, "line 1: the name must have 1 to 64"},
-		"a user twice":                {"ann - read\nbob -\nann - write\n", "line 3: the user ann is already in line 1"},
+		"a user twice":                {"ann - read\nbob -\nann - write\n", "line 3: the user ann is already on line 1"},
 		"a right":                     {"ann - read\nbob - all", "line 2: all is not a right"},
 		"several":                     {"ann - reed\nbob - all", "line 2: all"},
 		"a short hash":                {"ann " + hash[:len(hash)-1], "the hash is damaged"},

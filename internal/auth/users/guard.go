@@ -204,7 +204,7 @@ func (g *Guard) reject(t *table, mark mark, user *entry, from string) {
 	g.wrong.Add(1)
 	t.addWrong(mark)
 	if user == nil { // the name is not logged, because people type secrets there
-		g.logger.Warn("a client has sent the name of a user who does not exist", "from", from)
+		g.logger.Warn("a client has sent an unknown user name", "from", from)
 		return
 	}
 	g.logger.Warn("a client has sent a wrong secret", "user", user.Name, "from", from)

@@ -87,7 +87,7 @@ func parsePrefixes(list string) (prefixes []string, err error) {
 		case err != nil:
 			return nil, fmt.Errorf("%w; write %% as %%25", err)
 		case prefix == "":
-			return nil, fmt.Errorf("a prefix is empty; leave out the = for all keys")
+			return nil, fmt.Errorf("a prefix is empty; omit the = for all keys")
 		case len(prefix) > id.MaxKeyBytes:
 			return nil, fmt.Errorf("a prefix has %d bytes; keys have at most %d", len(prefix), id.MaxKeyBytes)
 		}

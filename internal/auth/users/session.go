@@ -89,11 +89,11 @@ func unauthenticated(format string, args ...any) error {
 }
 
 // errWrong does not say whether the user exists.
-func errWrong() error { return unauthenticated("the name or the secret of the user is wrong") }
+func errWrong() error { return unauthenticated("the user name or secret is wrong") }
 
 // errBusy is the error of credentials that were not checked in time.
 func errBusy() error {
-	return &Refused{contract.CodeOverloaded, "too many clients have their secrets checked; retry with exponential backoff"}
+	return &Refused{contract.CodeOverloaded, "too many clients are authenticating; retry with exponential backoff"}
 }
 
 // IsCurrent reports whether Check knows who the client is. Otherwise Check may wait until a secret is checked.
@@ -162,14 +162,14 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 		decoded, err = base64.StdEncoding.DecodeString(value)
 		value = string(decoded)
 	case !strings.EqualFold(scheme, "Bearer"):
-		err = errors.New("its scheme is another one")
+		err = errors.New("it uses another scheme")
 	}
 	var c credentials.Credentials
 	if err == nil {
 		c, err = credentials.Parse(value)
 	}
 	if err != nil {
-		return c, unauthenticated("the header Authorization must be Basic with NAME:SECRET in base64, or Bearer NAME:SECRET: %v", err)
+		return c, unauthenticated("the Authorization header must be Basic with NAME:SECRET in base64, or Bearer NAME:SECRET: %v", err)
 	}
 	return c, nil
 }

@@ -59,11 +59,11 @@ func (g *Guard) reload(content []byte, err error) {
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		g.fault.Store(new(err.Error()))
 	} else { // every user sees the status, and the error may quote the file
-		g.fault.Store(new(g.path + " is wrong or incomplete; the log of the node says where"))
+		g.fault.Store(new(g.path + " is wrong or incomplete; the node's log says where"))
 	}
 	if err.Error() != w.fault {
 		w.fault = err.Error()
-		g.logger.Error("the file of users is wrong, and the users stay as they were", "file", g.path, "error", err)
+		g.logger.Error("the users file is wrong, so the previous users stay in effect", "file", g.path, "error", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func (g *Guard) use(content []byte) error {
 			return err
 		}
 	} else if err := f.doubt(); err != nil {
-		g.logger.Warn("the file of users may be incomplete", "file", g.path, "error", err)
+		g.logger.Warn("the users file may be incomplete", "file", g.path, "error", err)
 	}
 	t, err := newTable(f, g.table.Load())
 	if err != nil {

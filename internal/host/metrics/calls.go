@@ -21,7 +21,7 @@ func callFamilies(r *Reading) []family {
 					}
 				})
 			}),
-		counters("circuit_breaker_transitions_total", "Changes of the breaker's state.",
+		counters("circuit_breaker_transitions_total", "Circuit breaker state changes.",
 			[]string{"peer", "to"}, func(emit emitValue) {
 				forEachPeer(r, func(m *core.MemberStatus) {
 					emit(float64(m.Changes.Closed), string(m.ID), core.CircuitClosed.String())
@@ -45,7 +45,7 @@ func callFamilies(r *Reading) []family {
 					emit(m.P99.Seconds(), string(m.ID), "0.99")
 				})
 			}),
-		counter("call_retries_total", r.Counters.Calls.Retries, "Calls that were repeated after a failure."),
+		counter("call_retries_total", r.Counters.Calls.Retries, "Calls that were retried after a failure."),
 		counter("latency_probes_total", r.Counters.Calls.Probes, "Reads that only measured the latency of an owner."),
 	}
 }

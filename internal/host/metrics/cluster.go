@@ -16,7 +16,7 @@ func clusterFamilies(r *Reading) []family {
 					emit(float64(count[s]), s.String())
 				}
 			}),
-		gauge("serving", boolValue(r.Status.Serving), "1 if this node answers clients, otherwise 0. The command dynamo status says what it waits for."),
+		gauge("serving", boolValue(r.Status.Serving), "1 if this node answers clients, otherwise 0. The dynamo status command says what it waits for."),
 		gauge("members_reachable", r.Status.Reachable, "Other members that have answered this node recently."),
 		gauge("isolated", boolValue(r.Status.Isolated), "1 if there are other members and none answers this node, otherwise 0."),
 		gauge("under_replicated", boolValue(r.Status.UnderReplicated), "1 if the layout has fewer than N nodes, otherwise 0."),
@@ -26,9 +26,9 @@ func clusterFamilies(r *Reading) []family {
 		gauge("layouts_live", len(r.Status.Layouts.Live), "Live layouts: 2 during a layout change, otherwise 1."),
 		gauge("transfer_partitions_pending", r.Status.PullsLeft, "Partitions that this node must still copy for the new layout."),
 		counter("transfer_bytes_total", r.Status.Moved, "Bytes of keys and values that this node has fetched or sent because of layout changes."),
-		gauge("leftover_partitions", r.Status.UnownedPartitions, "Partitions that this node does not own, but of which it still has keys to hand over."),
+		gauge("leftover_partitions", r.Status.UnownedPartitions, "Partitions that this node does not own, but for which it still has keys to hand over."),
 		gauge("clock_offset_seconds", r.Status.ClockOffset.Seconds(), "This node's wall clock minus the median of the cluster; 0 if they were not compared."),
-		gauges("clock_state", "1 for the current state of this node's wall clock, otherwise 0. It is wrong if it is off by more than 10 s, and unknown if it was not compared since the start or since it was set.",
+		gauges("clock_state", "1 for the current state of this node's wall clock, otherwise 0. It is wrong if it is off by more than 10 s, and unknown if it was not compared since startup or since it was set.",
 			[]string{"state"}, func(emit emitValue) {
 				for _, s := range []core.ClockState{core.ClockUnknown, core.ClockRight, core.ClockWrong} {
 					emit(boolValue(r.Status.Clock == s), s.String())
@@ -45,7 +45,7 @@ func clusterFamilies(r *Reading) []family {
 			}),
 		countersBy("layout_plans_total", "Layouts that this node has planned.",
 			"result", map[string]uint64{"made": r.Counters.Gossip.Plans, "failed": r.Counters.Gossip.Failed}),
-		counter("stalls_total", r.Counters.Gossip.Stalls, "Times that this process did not run for longer than a gossip interval. The failure detector does not count these pauses as silence of the peers."),
+		counter("stalls_total", r.Counters.Gossip.Stalls, "Number of times this process did not run for longer than a gossip interval. The failure detector does not count these pauses as silence of the peers."),
 	}
 }
 

@@ -14,12 +14,12 @@ func hintFamilies(r *Reading) []family {
 				}
 			}),
 		gauge("hints_bytes", r.Status.Hints.Bytes, "Bytes of all hints on this node."),
-		gauge("hints_limit_bytes", r.Status.Hints.Limit, "Limit for the bytes of hints, --max-hint-bytes."),
+		gauge("hints_limit_bytes", r.Status.Hints.Limit, "Limit on the bytes of hints, --max-hint-bytes."),
 		counter("hints_stored_total", r.Status.Hints.Stored, "Hints and markers that were stored."),
 		counter("hints_delivered_total", r.Status.Hints.Delivered, "Hints and markers whose target has durably stored the key."),
 		counter("hints_refused_total", r.Status.Hints.Refused, "Hints that were refused because the limit was reached."),
 		counter("hints_expired_total", r.Status.Hints.Expired, "Markers that expired. Anti-entropy repairs their keys."),
-		counter("hints_lost_total", r.Status.Hints.Lost, "Hints that the disk has lost (engine lss). Their owners get the writes from each other."),
+		counter("hints_lost_total", r.Status.Hints.Lost, "Hints that the disk has lost (lss engine). Their owners get the writes from each other."),
 	}
 }
 

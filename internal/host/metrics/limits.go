@@ -29,7 +29,7 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 //   - members: A new member would exceed the limit of 1024, and is not added.
 func limitFamilies(r *Reading) []family {
 	return []family{
-		counters("limits_hit_total", "Times that a limit was reached, by its name.",
+		counters("limits_hit_total", "Number of times a limit was reached, by name.",
 			[]string{"limit"}, func(emit emitValue) {
 				for l, n := range r.Counters.Limits {
 					emit(float64(n), core.LimitName(l).String())
@@ -38,11 +38,11 @@ func limitFamilies(r *Reading) []family {
 				emit(float64(r.Transport.Refused), "outbox")
 			}),
 		duration("drain_duration_seconds", &r.Counters.Drains, "Duration of one turn of a shard's event loop: up to 256 requests and messages, including disk reads. All other requests of the shard wait for it."),
-		gaugesBy("queue_depth", "Requests that wait for an event loop, summed over all loops, by their origin.",
+		gaugesBy("queue_depth", "Requests waiting for an event loop, summed over all loops, by origin.",
 			"queue", map[string]int{"client": r.Queued.Clients, "peer": r.Queued.Peers}),
 		gaugesBy("queue_depth_max", "Requests in the longest queue of an event loop.",
 			"queue", map[string]int{"client": r.Queued.MostClients, "peer": r.Queued.MostPeers}),
-		gaugesBy("queue_limit", "Limit for the queue of one event loop.",
+		gaugesBy("queue_limit", "Limit on the queue of one event loop.",
 			"queue", map[string]int{"client": r.Queued.ClientsLimit, "peer": r.Queued.PeersLimit}),
 	}
 }

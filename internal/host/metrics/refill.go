@@ -10,8 +10,8 @@ func refillFamilies(r *Reading) []family {
 	left, _ := f.TimeLeft()
 	return []family{
 		gauge("refill_partitions_pending", int(f.Left), "Partitions that this node owns and must still copy to its empty disk."),
-		gauge("refill_pending_bytes", f.BytesLeft, "Estimate of the bytes that the refill must still copy; 0 if there is none."),
-		gauge("refill_remaining_seconds", left.Seconds(), "Estimate of the time that the refill still takes; 0 if there is none."),
+		gauge("refill_pending_bytes", f.BytesLeft, "Estimated bytes that the refill must still copy; 0 if there is none."),
+		gauge("refill_remaining_seconds", left.Seconds(), "Estimated time until the refill completes; 0 if there is none."),
 		counter("refill_bytes_total", f.Bytes, "Bytes of keys and values that the refill has copied."),
 		gauges("refill_waiting", "1 while the refill waits for a member that does not answer, otherwise 0. The label names the member, or is empty.",
 			[]string{"peer"}, func(emit emitValue) { emit(boolValue(f.WaitsFor != ""), string(f.WaitsFor)) }),

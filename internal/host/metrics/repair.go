@@ -9,15 +9,15 @@ import (
 
 func repairFamilies(r *Reading) []family {
 	return []family{
-		counter("antientropy_syncs_total", r.Status.Trees.Exchanges, "Exchanges of anti-entropy that this node has started with another owner."),
-		counter("antientropy_syncs_failed_total", r.Counters.AntiEntropy.Failed, "Exchanges of anti-entropy that ended early, because the other owner gave no valid answer."),
-		duration("antientropy_duration_seconds", &r.Counters.AntiEntropy.Durations, "Duration of an exchange of anti-entropy, including its repairs."),
+		counter("antientropy_syncs_total", r.Status.Trees.Exchanges, "Anti-entropy exchanges that this node has started with another owner."),
+		counter("antientropy_syncs_failed_total", r.Counters.AntiEntropy.Failed, "Anti-entropy exchanges that ended early, because the other owner gave no valid answer."),
+		duration("antientropy_duration_seconds", &r.Counters.AntiEntropy.Durations, "Duration of an anti-entropy exchange, including its repairs."),
 		counter("antientropy_partitions_differing_total", r.Status.Trees.Differing, "Partitions that differed between two owners."),
 		counter("antientropy_keys_synced_total", r.Status.Trees.Repaired, "Keys that anti-entropy has repaired, on this node or on the other owner."),
 		gauge("antientropy_pairs", r.Status.Trees.Pairs, "Pairs of a partition and another owner that this node compares; 0 means that anti-entropy is off. Only the owner that starts the comparison counts a pair."),
-		gauge("antientropy_pairs_compared", r.Status.Trees.Compared, "Pairs that were compared since the start or the latest layout change."),
+		gauge("antientropy_pairs_compared", r.Status.Trees.Compared, "Pairs that were compared since startup or the latest layout change."),
 		gauge("hash_trees_building", r.Status.Trees.Building, "Hash trees that are being built."),
-		countersBy("hash_trees_total", "Hash trees since the start: built from the data, loaded from the disk, or found to be wrong.",
+		countersBy("hash_trees_total", "Hash trees since startup: built from the data, loaded from the disk, or found to be wrong.",
 			"source", map[string]uint64{
 				"built":  r.Status.Trees.Built,
 				"loaded": r.Status.Trees.Loaded,
@@ -41,7 +41,7 @@ func removalFamilies(r *Reading) []family {
 		counter("clock_entries_pruned_total", r.Status.Removal.ClockEntries, "Clock entries that this node has removed."),
 		gauge("forgetting_keys_waiting", r.Status.Removal.Waiting, "Tombstones in the last 7 minutes before their removal. All nodes that may store them have confirmed them, so they are removed if nothing changes."),
 		counter("forgetting_rounds_cancelled_total", r.Status.Removal.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
-		gauge("forgetting_blocked", boolValue(r.Status.Removal.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
+		gauge("forgetting_blocked", boolValue(r.Status.Removal.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The dynamo status command names the member."),
 		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that delays the removal, or is empty.",
 			[]string{"peer"}, func(emit emitValue) { emit(overdue.Seconds(), string(f.OverdueFor)) }),
 		gauges("forgetting_paused", "1 while a layout change or an unfinished upgrade pauses the removal of deleted and expired keys, otherwise 0.",
@@ -49,7 +49,7 @@ func removalFamilies(r *Reading) []family {
 				emit(boolValue(f.Pause == core.PausedForLayout), nodestatus.PausedForLayout)
 				emit(boolValue(f.Pause == core.PausedForUpgrade), nodestatus.PausedForUpgrade)
 			}),
-		counter("lost_data_total", r.Status.Alarms.LostData, "Times that a peer or a client knew a write of this node that the node no longer has, which means that its disk has lost data."),
+		counter("lost_data_total", r.Status.Alarms.LostData, "Number of times a peer or a client knew of a write by this node that the node no longer has, which means that its disk has lost data."),
 		counter("conflicts_total", r.Status.Alarms.Conflicts, "Sibling sets that were refused because one dot had two different values."),
 	}
 }

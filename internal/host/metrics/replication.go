@@ -9,7 +9,7 @@ import (
 
 func replicationFamilies(r *Reading) []family {
 	return []family{
-		gauges("replication_lag_seconds", "Upper limit for the age of acknowledged writes that have not reached the other datacentre, not counting dead nodes. It is +Inf until it has been measured since the start of this node.",
+		gauges("replication_lag_seconds", "Upper bound on the age of acknowledged writes that have not reached the other datacentre, not counting dead nodes. It is +Inf until it has been measured since this node started.",
 			[]string{"from", "to"}, func(emit emitValue) {
 				for _, l := range nodestatus.ReplicationOf(&r.Status) {
 					emit(cmp.Or(l.Lag, math.Inf(1)), l.From, l.To)

@@ -13,7 +13,7 @@ func requestFamilies(r *Reading) []family {
 			}),
 		counters("requests_total", "Client requests that this node has answered, except malformed ones. The status is ok, or the code of the error.",
 			[]string{"op", "status"}, statusesOf(r, ops)),
-		counters("request_steps_total", "Steps of long requests that this node has answered: reads for watches, for lists of keys and for backups, and writes of restores. The status is as for dynamo_requests_total.",
+		counters("request_steps_total", "Steps of long requests that this node has answered: reads for watches, key listings and backups, and writes for restores. The status is as for dynamo_requests_total.",
 			[]string{"op", "status"}, statusesOf(r, core.AsStep.Ops())),
 		counters("quorum_total", "Quorums that this node coordinated. The type repair is the second quorum of a blocking read. A quorum is lost if too many replicas fail, and expired if the deadline comes first.",
 			[]string{"type", "result"}, func(emit emitValue) {

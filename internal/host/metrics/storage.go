@@ -16,7 +16,7 @@ func storageFamilies(r *Reading) []family {
 		gauge("storage_keys", r.Storage.Keys, "Keys in the storage engine, including the node's own records; -1 means that the engine does not count them."),
 		gauge("storage_disk_bytes", r.Storage.DiskBytes, "Bytes of the engine's files, including unused data that is not yet removed."),
 		gauge("storage_log_bytes", r.Storage.LogBytes, "Bytes in the engine's log that are not yet in a table."),
-		gauge("storage_free_bytes", r.Status.Space.Left, "Free space of the file system, or with the engine memory the unused part of --max-memory-bytes; 0 means that it is not measured."),
+		gauge("storage_free_bytes", r.Status.Space.Left, "Free space on the file system, or with the memory engine the unused part of --max-memory-bytes; 0 means that it is not measured."),
 		gauge("storage_total_bytes", r.Status.Space.Total, "Total space for data; 0 means that it is not measured."),
 		gaugesBy("storage_room_mark_bytes", "Free space below which the state becomes low or full.",
 			"state", map[string]uint64{core.SpaceLow.String(): r.Status.Space.Low, core.SpaceFull.String(): r.Status.Space.Full}),
@@ -26,27 +26,27 @@ func storageFamilies(r *Reading) []family {
 					emit(boolValue(r.Status.Space.State == s), s.String())
 				}
 			}),
-		gauge("storage_disk_hangs", boolValue(r.Status.DiskHangs), "1 while this node does not serve because a read, write or sync has not ended for 15 s, otherwise 0."),
-		counter("storage_refused_writes_total", r.Counters.Limits[core.LimitStorage], "Writes, hints and messages of peers that were refused because the node was full."),
+		gauge("storage_disk_hangs", boolValue(r.Status.DiskHangs), "1 while this node is not serving because a read, write or sync has hung for 15 s, otherwise 0."),
+		counter("storage_refused_writes_total", r.Counters.Limits[core.LimitStorage], "Writes, hints and peer messages that were refused because the node was full."),
 		gauge("storage_memory_bytes", r.Storage.MemoryBytes, "Memory that the engine uses for data and caches."),
 		counter("storage_commits_total", r.Storage.Commits, "Batches that the storage engine has written."),
 		counter("storage_fsyncs_total", r.Storage.Fsyncs, "Fsyncs of files and directories by the storage engine."),
-		duration("storage_fsync_duration_seconds", &r.Storage.FsyncTimes, "Duration of an fsync of the storage engine."),
+		duration("storage_fsync_duration_seconds", &r.Storage.FsyncTimes, "Duration of an fsync by the storage engine."),
 		countersBy("storage_cache_requests_total", "Blocks that the storage engine has read, by whether they were in its cache.",
 			"result", map[string]uint64{"hit": r.Storage.CacheHits, "miss": r.Storage.CacheMisses}),
-		countersBy("record_cache_requests_total", "Records that were read, by whether they were in the cache of records.",
+		countersBy("record_cache_requests_total", "Records that were read, by whether they were in the record cache.",
 			"result", map[string]uint64{"hit": r.Counters.Records.Hits, "miss": r.Counters.Records.Misses}),
-		gauge("record_cache_bytes", r.Counters.Records.Bytes, "Bytes of the records in the cache of records, --record-cache-bytes."),
+		gauge("record_cache_bytes", r.Counters.Records.Bytes, "Bytes of the records in the record cache, --record-cache-bytes."),
 		counter("storage_flushes_total", r.Storage.Flushes, "Tables that the storage engine has written from memory."),
-		counter("storage_compactions_total", r.Storage.Compactions, "Compactions of the storage engine."),
+		counter("storage_compactions_total", r.Storage.Compactions, "Compactions by the storage engine."),
 		gauge("storage_compaction_debt_bytes", r.Storage.CompactionDebt, "Estimated bytes that the storage engine still has to compact."),
-		gauge("storage_read_amplification", r.Storage.Levels, "Highest number of tables that one read may need."),
-		gauge("storage_level0_tables", r.Storage.Level0, "Tables in level 0 (engine pebble)."),
-		counters("storage_stalls_total", "Times that commits had to wait for the storage engine. The reason memory means that the disk is slower than the writes, and the reason tables means that compaction is slower than the writes.",
+		gauge("storage_read_amplification", r.Storage.Levels, "Maximum number of tables that one read may need."),
+		gauge("storage_level0_tables", r.Storage.Level0, "Tables in level 0 (pebble engine)."),
+		counters("storage_stalls_total", "Number of times commits had to wait for the storage engine. The reason memory means that the disk is slower than the writes, and the reason tables means that compaction is slower than the writes.",
 			[]string{"reason"}, func(emit emitValue) {
 				stalls(r, func(reason string, s storage.Stalls) { emit(float64(s.Count), reason) })
 			}),
-		counters("storage_stalled_seconds_total", "Time for which commits had to wait for the storage engine.",
+		counters("storage_stalled_seconds_total", "Time that commits spent waiting for the storage engine.",
 			[]string{"reason"}, func(emit emitValue) {
 				stalls(r, func(reason string, s storage.Stalls) { emit(s.Spent.Seconds(), reason) })
 			}),
@@ -56,10 +56,10 @@ func storageFamilies(r *Reading) []family {
 // damageFamilies returns the metrics about damaged data.
 func damageFamilies(r *Reading) []family {
 	return []family{
-		counter("storage_damaged_records_total", r.Storage.Damaged, "Damaged records that the engine lss has found since it was opened. The other owners replace them."),
-		counter("storage_scrubbed_bytes_total", r.Storage.Scrub.Bytes, "Bytes that scrubbing has checked (engines pebble and lss, --scrub-interval)."),
-		counter("storage_scrub_passes_total", r.Storage.Scrub.Passes, "Times that scrubbing has read the whole store."),
-		counter("storage_scrub_damage_total", r.Storage.Scrub.Found, "Damaged places that scrubbing or a start of pebble has found. Lost records also count in dynamo_storage_damaged_records_total."),
+		counter("storage_damaged_records_total", r.Storage.Damaged, "Damaged records that the lss engine has found since it was opened. The other owners replace them."),
+		counter("storage_scrubbed_bytes_total", r.Storage.Scrub.Bytes, "Bytes that scrubbing has checked (pebble and lss engines, --scrub-interval)."),
+		counter("storage_scrub_passes_total", r.Storage.Scrub.Passes, "Number of times scrubbing has read the whole store."),
+		counter("storage_scrub_damage_total", r.Storage.Scrub.Found, "Damaged locations that scrubbing or a start of pebble has found. Lost records also count in dynamo_storage_damaged_records_total."),
 		gauge("storage_scrub_progress_ratio", r.Storage.Scrub.Done, "Progress of the current scrub, 0 to 1."),
 	}
 }

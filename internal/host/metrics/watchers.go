@@ -3,7 +3,7 @@ package metrics
 func watcherFamilies(r *Reading) []family {
 	w := &r.Waiters
 	return []family{
-		gaugesBy("watchers", "Clients that wait at this node: watches of collections, and reads with wait. A node allows 20,000 together.",
+		gaugesBy("watchers", "Clients waiting on this node: collection watches, and reads with wait. A node allows 20,000 in total.",
 			"kind", map[string]int{"watch": w.Watches, "wait": w.Reads}),
 		counter("watchers_refused_total", w.Refused, "Watches and waiting reads that were refused because the node or their connection has too many."),
 		counter("watch_resets_total", w.Resets, "Watches that could not continue from their cursor, and got all rows again. The first list of a new watch does not count."),

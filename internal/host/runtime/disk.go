@@ -161,7 +161,7 @@ func (r *Runtime) watchDisk() {
 		r.control.do(func(now core.Now, out *core.Out) { r.machine.AnnounceDisk(now, hangs, out) })
 		r.announceStatus()
 		if hangs {
-			r.logger.Error("the disk hangs, so this node does not serve; check the disk and the kernel's log",
+			r.logger.Error("the disk hangs, so this node is not serving; check the disk and the kernel log",
 				"reads", reads, "writes", commits, "waited", hangChecks*diskCheckInterval)
 		} else {
 			r.logger.Warn("the disk answers again")

@@ -59,7 +59,7 @@ func (m *meter) read(logger *slog.Logger) (r core.SpaceReport, ok bool) {
 	r, err := m.measure()
 	if err != nil {
 		if !m.failed {
-			logger.Warn("cannot measure the free space of the storage; using the previous measurement", "error", err)
+			logger.Warn("cannot measure the free storage space; using the previous measurement", "error", err)
 		}
 		m.failed = true
 		return r, false

@@ -206,10 +206,10 @@ func (r *Runtime) publish() {
 	r.logVoters(before, &status)
 	r.logSpace(before.Space, status.Space)
 	if status.Trees.Wrong > before.Trees.Wrong {
-		r.logger.Error("a hash tree or an index of rows did not match the stored records; the node repairs it; check the disk")
+		r.logger.Error("a hash tree or a row index did not match the stored records; the node repairs it; check the disk")
 	}
 	if before.Alarms != status.Alarms {
-		r.logger.Error("this node, or a peer, has lost data that it had acknowledged, or sends what breaks an invariant",
+		r.logger.Error("this node, or a peer, has lost data that it had acknowledged, or is sending data that breaks an invariant",
 			"lost_data", status.Alarms.LostData, "conflicts", status.Alarms.Conflicts)
 	}
 	r.announceStatus()
@@ -221,7 +221,7 @@ func (r *Runtime) logVoters(before, after *core.ClusterStatus) {
 		r.logger.Warn("all voters that this node knows have lost their disks; it waits for further members, or for dynamo layout accept-loss")
 	}
 	if before.VotersLost && !slices.Equal(before.Decisions.Line, after.Decisions.Line) {
-		r.logger.Warn("the cluster has accepted the loss of all voters, and continues with the data that is left")
+		r.logger.Warn("the cluster has accepted the loss of all voters, and continues with the remaining data")
 	}
 	if len(after.OtherLine) > len(before.OtherLine) {
 		r.logger.Error("some nodes follow another line of decisions, so there are two clusters", "nodes", after.OtherLine)
@@ -309,7 +309,7 @@ func (r *Runtime) fail(err error) {
 	r.err = errors.Join(r.err, err)
 	r.mu.Unlock()
 	if first {
-		r.logger.Error("the node has failed and stops", "error", err)
+		r.logger.Error("the node has failed and is stopping", "error", err)
 	}
 	r.stopOnce.Do(func() { close(r.stop) })
 }

@@ -22,7 +22,7 @@ func (r *Runtime) Working(ctx context.Context) error {
 		case <-r.stop:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("event loop %d of %d makes no steps: %w", i+1, len(loops), context.Cause(ctx))
+			return fmt.Errorf("event loop %d of %d is making no progress: %w", i+1, len(loops), context.Cause(ctx))
 		}
 	}
 	return nil

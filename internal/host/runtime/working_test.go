@@ -31,7 +31,7 @@ func TestWorking(t *testing.T) {
 		}()
 		<-h.reads
 		for range 3 { // the later calls wait for the same step as the first one
-			if err := working(); err == nil || !strings.Contains(err.Error(), "of 5 makes no steps") {
+			if err := working(); err == nil || !strings.Contains(err.Error(), "of 5 is making no progress") {
 				t.Errorf("a loop is blocked, and the result is %v", err)
 			}
 		}

@@ -24,7 +24,7 @@ type reopens []time.Time
 func (r *reopens) allow(now time.Time, reason error) error {
 	*r = slices.DeleteFunc(*r, func(at time.Time) bool { return now.Sub(at) >= reopenWindow })
 	if len(*r) == maxReopens {
-		return fmt.Errorf("reads of the disk have failed more than %d times within %v; replace the disk: %w", maxReopens, reopenWindow, reason)
+		return fmt.Errorf("disk reads have failed more than %d times within %v; replace the disk: %w", maxReopens, reopenWindow, reason)
 	}
 	*r = append(*r, now)
 	return nil

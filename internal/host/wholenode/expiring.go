@@ -45,12 +45,12 @@ func (s *Service) watchExpiry(ctx context.Context, clients *certs.Clients) {
 func (s *Service) logExpiry(clients *certs.Clients, now time.Time) (logged bool) {
 	if s.certs.ExpiresSoon(now) {
 		logged = true
-		s.logger.Warn("the certificate of this node or its authority expires soon; renew it", "until", s.certs.Status().Until)
+		s.logger.Warn("this node's certificate or its authority expires soon; renew it", "until", s.certs.Status().Until)
 	}
 	for _, c := range clients.FirstToExpire() {
 		if c.ExpiresSoon(now) {
 			logged = true
-			s.logger.Warn("the certificate of a client expires soon or has expired; renew it", "name", c.Name, "until", c.Until, "from", clients.From(c))
+			s.logger.Warn("a client certificate expires soon or has expired; renew it", "name", c.Name, "until", c.Until, "from", clients.From(c))
 		}
 	}
 	return logged

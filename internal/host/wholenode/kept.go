@@ -52,7 +52,7 @@ func (k *keeper) run(ctx context.Context) {
 		err := k.compare(ctx)
 		pause = keptPause + keptPauseFactor*time.Since(began)
 		if err != nil && ctx.Err() == nil {
-			k.logger.Error("cannot compare the kept tables with the store; if the error stays, use dynamo salvage", "error", err)
+			k.logger.Error("cannot compare the kept tables with the store; if the error persists, use dynamo salvage", "error", err)
 			pause = keptErrorPause
 		}
 	}
@@ -83,9 +83,9 @@ func (k *keeper) compare(ctx context.Context) error {
 		if err := p.kept.Remove(); err != nil {
 			return err
 		}
-		k.logger.Info("the kept tables are removed")
+		k.logger.Info("the kept tables were removed")
 	case core.KeptNeeded:
-		k.logger.Error("the kept tables have data that the node could not copy again; stop the node and use dynamo salvage, or remove the folder to give the data up",
+		k.logger.Error("the kept tables have data that the node could not copy again; stop the node and use dynamo salvage, or remove the folder to discard the data",
 			"keys", missing, "key", examples, "guarded_keys", result.Guarded)
 	case core.KeptWaiting:
 	}

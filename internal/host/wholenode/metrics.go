@@ -109,7 +109,7 @@ func (s *Service) connectionLimits() mux.Limits {
 	files, most := openfiles.Limit(), s.options.MaxClients
 	l := mux.LimitsFor(files, most)
 	if l.Clients < most {
-		s.logger.Warn("the process's limit of open files allows fewer clients than MaxConnections; raise it",
+		s.logger.Warn("the process's open file limit allows fewer clients than MaxConnections; raise it",
 			"limit", l.Clients, "max_connections", most, "open_files", files)
 	}
 	return l

@@ -40,7 +40,7 @@ func (s *Service) startMonitor() (*monitor, error) {
 	}
 	listener, err := s.listen(s.options.MonitorAddr)
 	if err != nil {
-		return nil, fmt.Errorf("the address for monitoring: %w", err)
+		return nil, fmt.Errorf("the monitoring address: %w", err)
 	}
 	routes := s.monitorRoutes()
 	routes["/health"] = http.HandlerFunc(s.health)
@@ -56,7 +56,7 @@ func (s *Service) startMonitor() (*monitor, error) {
 	}
 	m.serving.Go(func() {
 		if err := m.http.Serve(m.mux.HTTP1()); !errors.Is(err, http.ErrServerClosed) {
-			s.logger.Error("the address for monitoring has failed", "addr", m.addr, "error", err)
+			s.logger.Error("the monitoring address has failed", "addr", m.addr, "error", err)
 		}
 	})
 	s.logger.Info("probes and scrapers are served", "addr", m.addr)

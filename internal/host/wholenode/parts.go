@@ -245,8 +245,8 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
-	p.run("frames of clients", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })
-	p.run("frames of peers", func() error { return p.Peers.TCP.Serve(p.Mux.Frames()) })
+	p.run("client frames", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })
+	p.run("peer frames", func() error { return p.Peers.TCP.Serve(p.Mux.Frames()) })
 	p.run("Redis", func() error { return p.redis.Serve(p.Mux.Redis()) })
 	p.run("HTTP", func() error { return p.http.Serve(p.Mux.HTTP1()) })
 }

@@ -17,7 +17,7 @@ type redisPorts struct{ data, sentinel net.Listener }
 
 // openWithRedisPorts calls open, and opens the optional ports. If it returns an error, none of them is open.
 func (s *Service) openWithRedisPorts(p *Parts, addrs redisAddrs, seeds []string) (ports redisPorts, err error) {
-	if ports.data, p.forRedis.data, err = s.listenIfSet("the address for clients of Redis", addrs.data); err != nil {
+	if ports.data, p.forRedis.data, err = s.listenIfSet("the address for Redis clients", addrs.data); err != nil {
 		return redisPorts{}, err
 	}
 	// The Sentinel port is only tried at first. While the storage opens, a client must be refused, so that it asks the next
@@ -58,7 +58,7 @@ func closeIfOpen(listener net.Listener) error {
 func (s *Service) serveRedisPorts(p *Parts, ports redisPorts) {
 	if ports.data != nil {
 		only := p.Mux.Add(s.withTLS(ports.data))
-		p.run("Redis on an address of its own", func() error { return p.redis.Serve(only) })
+		p.run("Redis on its own address", func() error { return p.redis.Serve(only) })
 		s.logger.Info("clients of Redis are served", "addr", p.forRedis.data)
 	}
 	if ports.sentinel != nil {

@@ -42,7 +42,7 @@ func (l *refillLog) update(f core.Fill, pullsLeft int) {
 		l.logger.Info("the refill of the disk begins", "partitions", f.Partitions)
 	}
 	if f.WaitsFor != "" && f.WaitsFor != l.last.WaitsFor {
-		l.logger.Warn("the refill waits for a member that does not answer; start or remove it", "peer", string(f.WaitsFor))
+		l.logger.Warn("the refill is waiting for a member that does not answer; start or remove it", "peer", string(f.WaitsFor))
 	}
 	// One warning comes at the first such partition, and one with the total.
 	if f.Incomplete > l.incomplete && (l.incomplete == 0 || !f.IsFilling() && pullsLeft == 0) {

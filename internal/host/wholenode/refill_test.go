@@ -25,7 +25,7 @@ func TestRefillLog(t *testing.T) {
 		l.update(f, 0)
 	}
 	const want = `INFO msg="the refill of the disk begins" partitions=8
-WARN msg="the refill waits for a member that does not answer; start or remove it" peer=n2
+WARN msg="the refill is waiting for a member that does not answer; start or remove it" peer=n2
 WARN msg="data may be lost: partitions were copied from too few filled owners" partitions=1
 WARN msg="data may be lost: partitions were copied from too few filled owners" partitions=3
 INFO msg="the refill of the disk has ended" partitions=8 bytes=100

@@ -91,7 +91,7 @@ func (s *Service) Start() error {
 	if s.options.Users != "" {
 		guard, err := users.Open(s.options.Users, s.logger)
 		if err != nil {
-			return fmt.Errorf("read the file of users: %w", err)
+			return fmt.Errorf("read the users file: %w", err)
 		}
 		s.users = guard
 	}
@@ -134,7 +134,7 @@ func (s *Service) supervise(p *Parts) {
 		}
 	}
 	s.failure.Store(&err)
-	s.logger.Error("the node stops after a failure", "error", err)
+	s.logger.Error("the node is stopping after a failure", "error", err)
 	if err := s.Stop(); err != nil {
 		s.logger.Error("the node did not stop cleanly", "error", err)
 	}
@@ -159,7 +159,7 @@ func (s *Service) restart(p *Parts, reason error) error {
 			return err
 		}
 	}
-	s.logger.Error("the node restarts", "reason", reason)
+	s.logger.Error("the node is restarting", "reason", reason)
 	seeds, status := slices.Clone(s.options.Seeds), p.Runtime.Status()
 	for _, m := range status.Members {
 		if m.ID != s.id && m.State != core.Left && !slices.Contains(seeds, m.Addr) {

@@ -27,10 +27,10 @@ func (p *Parts) stopInTime() error {
 			return err
 		case <-hung:
 			if p.Runtime.Status().DiskHangs {
-				return errors.New("the storage is not closed, because the disk hangs; check the disk and the kernel's log")
+				return errors.New("the storage is not closed, because the disk hangs; check the disk and the kernel log")
 			}
 		case <-slow:
-			return fmt.Errorf("the storage is not closed after %v, probably because the disk hangs; check the disk and the kernel's log", slowStopLimit)
+			return fmt.Errorf("the storage is not closed after %v, probably because the disk hangs; check the disk and the kernel log", slowStopLimit)
 		}
 	}
 }

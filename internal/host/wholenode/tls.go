@@ -67,10 +67,10 @@ func (s *Service) watchValidity(ctx context.Context) {
 		case logged:
 		case "":
 			logged = ""
-			s.logger.Warn("the certificate of this node is valid again")
+			s.logger.Warn("this node's certificate is valid again")
 		default:
 			logged = invalid
-			s.logger.Error("the certificate of this node is not valid, so clients and other nodes refuse it; renew it, or correct the clock", "error", invalid)
+			s.logger.Error("this node's certificate is not valid, so clients and other nodes refuse it; renew it, or correct the clock", "error", invalid)
 		}
 		select {
 		case <-ticker.C:

@@ -38,7 +38,7 @@ func TestExpiryOfCertificateIsLogged(t *testing.T) {
 		time.Sleep(3 * validityInterval)
 		cancel()
 		watching.Wait()
-		for _, want := range []string{"of this node is not valid", "is valid again"} {
+		for _, want := range []string{"this node's certificate is not valid", "is valid again"} {
 			if strings.Count(log.String(), want) != 1 {
 				t.Errorf("the log does not say %q once:\n%s", want, log.String())
 			}
@@ -60,7 +60,7 @@ func TestExpiryIsLoggedDaily(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*day+time.Hour)
 		defer cancel()
 		s.watchExpiry(ctx, &clients)
-		for text, want := range map[string]int{"of this node or its authority expires soon": 1, "name=billing": 2, "from=:7": 2} {
+		for text, want := range map[string]int{"this node's certificate or its authority expires soon": 1, "name=billing": 2, "from=:7": 2} {
 			if strings.Count(log.String(), text) != want {
 				t.Errorf("the log does not say %q %d times:\n%s", text, want, log.String())
 			}

@@ -91,7 +91,7 @@ func TestLostNodeIsNotOlder(t *testing.T) {
 	w.run(time.Minute)
 	nodes[2].crash()
 	w.run(time.Minute)
-	if r := remove(); r.Result.Code != core.CodeRefused || r.Detail != "n2 runs an older release, which does not know this operation; upgrade all nodes first" {
+	if r := remove(); r.Result.Code != core.CodeRefused || r.Detail != "n2 runs an older release, which does not support this operation; upgrade all nodes first" {
 		t.Errorf("with an older node: %v: %s", r.Result.Code, r.Detail)
 	}
 

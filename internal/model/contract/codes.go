@@ -47,7 +47,7 @@ const (
 	// CodeTimeout means that the time limit has passed. Retry, if the outcome allows it.
 	CodeTimeout
 	// CodeOverloaded means that the node has reached a limit on requests, on memory for their bodies, or on writes that it
-	// keeps for unreachable nodes (hints). Nothing was done. Retry with growing pauses.
+	// keeps for unreachable nodes (hints). Nothing was done. Retry with exponential backoff.
 	CodeOverloaded
 	// CodeTooManySiblings means that the key would have more than 100 siblings. Each put without a context
 	// adds one. Overwrite the key, or read it and write the merged value with the context of the read.
@@ -65,7 +65,7 @@ const (
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.
 	CodeStopped
-	// CodeRefused means that a change of the cluster is not possible, or the node cannot join that cluster.
+	// CodeRefused means that a cluster change is not possible, or the node cannot join that cluster.
 	// The message says why.
 	CodeRefused
 	// CodeStorageFull means that too few nodes have space for the write. Reads and deletes still work. Retry
@@ -74,7 +74,7 @@ const (
 	// CodeWrongClock means that the node's clock is more than 10 s off, so the key would expire at the wrong
 	// time. Nothing was written. Ask another node.
 	CodeWrongClock
-	// CodeUnsupported means that a member may run a release that does not know the operation. Nothing was
+	// CodeUnsupported means that a member may run a release that does not support the operation. Nothing was
 	// written. Upgrade all nodes, and start or remove those that are down.
 	CodeUnsupported
 	// CodeStale means that no reachable node has a write that the client has already seen. Retry the
@@ -83,11 +83,11 @@ const (
 	// CodeWrongType means that the key is a value, a set or a map, and the request is for another type.
 	// Nothing was written.
 	CodeWrongType
-	// CodeNotNumber means that the value is not an integer of 64 bits, or would not be one after the change.
+	// CodeNotNumber means that the value is not a 64-bit integer, or would not be one after the change.
 	// Nothing was written.
 	CodeNotNumber
 	// CodeConditionFailed means that a guarded key was not written, because it exists, is missing or has another
-	// version. The answer has its present version.
+	// version. The answer has its current version.
 	CodeConditionFailed
 	// CodeNoMajority means that the node reaches at most half of the owners of a guarded key. If the outcome
 	// allows a retry, ask another node, which may be on the larger side of a network partition.
@@ -101,7 +101,7 @@ const (
 // APIs for clients.
 const (
 	// CodeInvalidRequest means that the key, a parameter, a header or their combination is invalid, or the
-	// body came too slowly.
+	// body arrived too slowly.
 	CodeInvalidRequest = Code(Codes) + iota
 	// CodeInvalidContext means that the context is malformed or belongs to another key.
 	CodeInvalidContext
@@ -177,7 +177,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeSetTooLarge: {
 		Name: "set_too_large", Err: ErrTooManySiblings, HTTPStatus: 409, GRPCStatus: grpcFailedPrecondition,
-		Message: "the siblings of the key are too large together, and each put without a context adds one; " + replaceSiblings,
+		Message: "the siblings of the key are too large in total, and each put without a context adds one; " + replaceSiblings,
 	},
 	CodeClockTooLong: {
 		Name: "clock_too_long", Err: ErrClockTooLong, HTTPStatus: 409, GRPCStatus: grpcFailedPrecondition,
@@ -205,19 +205,19 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeUnsupported: {
 		Name: "unsupported", Err: ErrUnsupported, HTTPStatus: 501, GRPCStatus: grpcUnimplemented,
-		Message: "some members may run a release that does not know this operation; upgrade all nodes, and start or remove those that are down",
+		Message: "some members may run a release that does not support this operation; upgrade all nodes, and start or remove those that are down",
 	},
 	CodeStale: {
 		Name: "stale", Err: ErrStale, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,
-		Message: "the nodes that can be reached miss a write that this client has seen; retry, or read without what it has seen",
+		Message: "the reachable nodes lack a write that this client has seen; retry, or read without what it has seen",
 	},
 	CodeWrongType: {
 		Name: "wrong_type", Err: ErrWrongType, HTTPStatus: 409, GRPCStatus: grpcFailedPrecondition,
-		Message: "the key has another type than this operation: it is a value, a set or a map",
+		Message: "the key has the wrong type for this operation: it is a value, a set or a map",
 	},
 	CodeNotNumber: {
 		Name: "not_a_number", Err: ErrNotNumber, HTTPStatus: 409, GRPCStatus: grpcFailedPrecondition,
-		Message: "the value is not an integer of 64 bits, or the result would not be one",
+		Message: "the value is not a 64-bit integer, or the result would not be one",
 	},
 	CodeConditionFailed: {
 		Name: "condition_failed", Err: ErrConditionFailed, HTTPStatus: 412, GRPCStatus: grpcFailedPrecondition,

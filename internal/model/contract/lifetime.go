@@ -41,7 +41,7 @@ func ParseTTL(text string) (d time.Duration, ok bool) {
 // Check returns an error if l has both fields.
 func (l Lifetime) Check() error {
 	if l.TTL != 0 && !l.Expires.IsZero() {
-		return errors.New("ttl and expires both say when the value expires; use one of them")
+		return errors.New("ttl and expires both specify when the value expires; use one of them")
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func (l Lifetime) Expiry(now time.Time) (int64, error) {
 	case l.Expires.IsZero():
 		return 0, nil
 	case !l.Expires.After(now):
-		return 0, fmt.Errorf("the value would expire at %s, which is past; the clock of this node shows %s", inUTC(l.Expires), inUTC(now))
+		return 0, fmt.Errorf("the value would expire at %s, which is in the past; the clock of this node shows %s", inUTC(l.Expires), inUTC(now))
 	case l.Expires.After(now.Add(MaxTTL)):
 		return 0, fmt.Errorf("the value would expire at %s; it must expire within 100 years", inUTC(l.Expires))
 	}

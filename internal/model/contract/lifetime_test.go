@@ -22,8 +22,8 @@ func TestLifetime(t *testing.T) {
 		"a negative ttl":         {of: contract.Lifetime{TTL: -1}, says: "above 0"},
 		"a time":                 {of: contract.Lifetime{Expires: now.Add(1)}, want: now.Add(1)},
 		"a time in another zone": {of: contract.Lifetime{Expires: now.Add(1).In(time.FixedZone("", 3600))}, want: now.Add(1)},
-		"now":                    {of: contract.Lifetime{Expires: now}, says: "is past; the clock of this node shows 2026-12-20T10:00:00Z"},
-		"the start of 1970":      {of: contract.Lifetime{Expires: time.Unix(0, 0)}, says: "is past"},
+		"now":                    {of: contract.Lifetime{Expires: now}, says: "is in the past; the clock of this node shows 2026-12-20T10:00:00Z"},
+		"the start of 1970":      {of: contract.Lifetime{Expires: time.Unix(0, 0)}, says: "is in the past"},
 		"milliseconds":           {of: contract.Lifetime{Expires: time.Unix(now.UnixMilli(), 0)}, says: "within 100 years"},
 		"both":                   {of: contract.Lifetime{TTL: 1, Expires: now.Add(1)}, says: "use one of them"},
 	} {

@@ -20,7 +20,7 @@ const (
 
 // What CheckRowPart checks, as errors name it.
 const (
-	CollectionName = "the name of the collection"
+	CollectionName = "the collection name"
 	SortKey        = "the sort key of the row"
 )
 

@@ -161,7 +161,7 @@ func (t *Tree) decodeBlock(body []byte, next int) (rest []byte, after int, err e
 	body = body[blockHeader:]
 	switch {
 	case i < next || i >= Fanout:
-		return nil, 0, fmt.Errorf("%w: block %d where %d to %d may stand", ErrMalformed, i, next, Fanout-1)
+		return nil, 0, fmt.Errorf("%w: block %d where %d to %d may appear", ErrMalformed, i, next, Fanout-1)
 	case used == 0:
 		return nil, 0, fmt.Errorf("%w: block %d is empty", ErrMalformed, i)
 	case len(body) < bits.OnesCount32(used)*leafBytes(t.depth):

@@ -104,19 +104,19 @@ func malformedTrees() map[string][]byte {
 	broken := tree(encodeBlock(1, 1, one))
 	broken[7]++
 	return map[string][]byte{
-		"8 bytes":                         make([]byte, 8),
-		"format 9":                        withChecksum(9),
-		"the checksum":                    broken,
-		"it ends within a block":          tree([]byte{1, 1}),
-		"block 3 where 4 to 31 may stand": tree(encodeBlock(3, 1, one), encodeBlock(3, 1, one)),
-		"block 32 where 0 to 31":          tree(encodeBlock(32, 1, one)),
-		"block 3 is empty":                tree(encodeBlock(3, 0)),
-		"it ends within block 3":          tree(encodeBlock(3, 3, one)),
-		"a leaf of block 3 is zero":       tree(encodeBlock(3, 3, one, Hash{})),
-		"it ends within its header":       withChecksum(cellsVersion, 1),
-		"depth 10":                        withCells(10, nil),
-		"it ends within block 4":          withCells(1, encodeBlock(4, 1, one, one)),
-		"do not add up":                   withCells(1, encodeBlock(4, 1, one, one, one)),
+		"8 bytes":                          make([]byte, 8),
+		"format 9":                         withChecksum(9),
+		"the checksum":                     broken,
+		"it ends within a block":           tree([]byte{1, 1}),
+		"block 3 where 4 to 31 may appear": tree(encodeBlock(3, 1, one), encodeBlock(3, 1, one)),
+		"block 32 where 0 to 31":           tree(encodeBlock(32, 1, one)),
+		"block 3 is empty":                 tree(encodeBlock(3, 0)),
+		"it ends within block 3":           tree(encodeBlock(3, 3, one)),
+		"a leaf of block 3 is zero":        tree(encodeBlock(3, 3, one, Hash{})),
+		"it ends within its header":        withChecksum(cellsVersion, 1),
+		"depth 10":                         withCells(10, nil),
+		"it ends within block 4":           withCells(1, encodeBlock(4, 1, one, one)),
+		"do not add up":                    withCells(1, encodeBlock(4, 1, one, one, one)),
 	}
 }
 

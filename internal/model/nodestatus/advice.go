@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// Advice has the commands for lost nodes that this node would accept at present.
+// Advice has the commands for lost nodes that this node would currently accept.
 type Advice struct {
 	Remove []string `json:"remove,omitempty"` // the dead members that it can remove
 	// Force means that they can only be removed together and by force, which may lose acknowledged writes.
@@ -99,7 +99,7 @@ func (a *Advice) ForDead(node string) string {
 func (a *Advice) ByForce() (lines []string) {
 	if a.Force {
 		lines = append(lines, fmt.Sprintf(
-			"only if the dead nodes are lost for good, and not just cut off, use 'dynamo remove %s --force'; acknowledged writes may be lost",
+			"only if the dead nodes are permanently lost, and not just cut off, use 'dynamo remove %s --force'; acknowledged writes may be lost",
 			strings.Join(a.Remove, " ")))
 	}
 	for _, name := range a.RemoveDatacentres {
@@ -114,7 +114,7 @@ func (a *Advice) ByForce() (lines []string) {
 
 // ForSilentDatacentre says what to do about a datacentre in which no node answers.
 func ForSilentDatacentre(name string) string {
-	return fmt.Sprintf("repair the link or start its nodes; only if %s is lost for good, and not just cut off, "+
+	return fmt.Sprintf("repair the link or start its nodes; only if %s is permanently lost, and not just cut off, "+
 		"use 'dynamo remove --datacentre %[1]s --force', which loses the writes that only %[1]s has", name)
 }
 

@@ -12,8 +12,8 @@ import (
 
 // Availability says whether clients of this node can read and write, and how many more nodes may fail.
 type Availability struct {
-	Summary string `json:"summary"` // the availability in one line, for people
-	// Available means that reads and writes with the node's settings work for all keys, also for guarded ones.
+	Summary string `json:"summary"` // a human-readable summary of the availability
+	// Available means that reads and writes with the node's settings work for all keys, including guarded ones.
 	Available bool `json:"available"`
 	// Ordinary means that reads and writes with the node's settings work for all ordinary keys. This field and Available are
 	// false if the node refuses all TTLs because of its clock.

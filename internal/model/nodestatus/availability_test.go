@@ -89,9 +89,9 @@ func TestRefillNotes(t *testing.T) {
 		fill   core.Fill
 		status core.Status
 	}{
-		{Text: "n3 refills its disk: 4 of 16 partitions left, about 1.0 GiB or 1m43s at 10.0 MiB/s"}: {running, core.Alive},
-		{Text: "n3 refills its disk: 4 of 16 partitions left, about 1.0 GiB"}:                        {running, core.Dead},
-		{Text: "n3 refills its disk: 16 of 16 partitions left; it waits for n2, which does not answer", Urgent: true}: {
+		{Text: "n3 is refilling its disk: 4 of 16 partitions left, about 1.0 GiB or 1m43s at 10.0 MiB/s"}: {running, core.Alive},
+		{Text: "n3 is refilling its disk: 4 of 16 partitions left, about 1.0 GiB"}:                        {running, core.Dead},
+		{Text: "n3 is refilling its disk: 16 of 16 partitions left; it is waiting for n2, which does not answer", Urgent: true}: {
 			core.Fill{Partitions: 16, Left: 16, WaitsFor: "n2"}, core.Alive,
 		},
 		{Text: "n3 keeps damaged tables until it has copied their data again"}: {core.Fill{Kept: core.KeptWaiting}, core.Alive},
@@ -111,7 +111,7 @@ func TestRefillNotes(t *testing.T) {
 
 func TestNotesAboutUnverifiedDisks(t *testing.T) {
 	for unverified, want := range map[bool]nodestatus.Note{
-		true: {Text: "this node removes no deleted keys until these members are removed, or confirm that its disk is not an old copy: n3"},
+		true: {Text: "this node does not remove deleted keys until these members are removed, or confirm that its disk is not an old copy: n3"},
 		false: {Urgent: true, Text: "this node replaces a disk that was an old copy, and takes no data from these members until their disks are verified: n3; " +
 			"start or remove the dead members"},
 	} {

@@ -78,7 +78,7 @@ func Doubt(st *core.ClusterStatus, m *core.MemberStatus) string {
 		// owners in turn, and lose acknowledged writes.
 		return fmt.Sprintf("%s is not filled: %s", m.ID, DescribeFilling(m))
 	case m.Stamp.Layout.Compare(st.Layouts.Newest().Name()) < 0: // its record does not say yet whether it has its partitions
-		return fmt.Sprintf("%s has not reported that it uses the present layout", m.ID)
+		return fmt.Sprintf("%s has not reported that it uses the current layout", m.ID)
 	}
 	return ""
 }

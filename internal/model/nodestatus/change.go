@@ -20,7 +20,7 @@ type Plan struct {
 	// LeastBytes is the sum of the bytes of all moves. It is absent if the size of a partition is
 	// not known.
 	LeastBytes *int64 `json:"least_bytes,omitempty"`
-	// Seconds is how long the copying takes at the present rate. It is absent if that is not
+	// Seconds is how long the copying takes at the current rate. It is absent if that is not
 	// known.
 	Seconds *int64 `json:"seconds,omitempty"`
 }

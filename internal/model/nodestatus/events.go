@@ -66,7 +66,7 @@ func memberEvents(before, after *core.ClusterStatus, m *core.MemberStatus) (even
 	case m.Start != old.Start:
 		add("has restarted", false)
 	case m.DiskHangs && !old.DiskHangs:
-		add("has a disk that hangs", true)
+		add("has a hung disk", true)
 	case m.Status == old.Status:
 	case m.Status == core.Dead && m.Stopped:
 		add("has stopped", true)
@@ -98,7 +98,7 @@ func refillEvents(old, m *core.MemberStatus) (events []Event) {
 	}
 	begun := !was.IsFilling() && m.Fill.Partitions > was.Partitions
 	if begun {
-		add("refills its disk with "+plural(int(m.Fill.Partitions), "partition"), false)
+		add("is refilling its disk with "+plural(int(m.Fill.Partitions), "partition"), false)
 	}
 	if was.Incomplete == 0 && m.Fill.Incomplete > 0 {
 		add("has copied partitions from too few filled owners; data may be lost", true)
@@ -115,7 +115,7 @@ func describeLayout(st *core.ClusterStatus) string {
 	detail := fmt.Sprintf("%s, %s of each key", plural(len(l.Members()), "node"), plural(l.OwnerCount(), "replica"))
 	switch {
 	case phase != st.Layouts.Phase:
-		detail = "guarded keys move to new owners or disks"
+		detail = "guarded keys are moving to new owners or disks"
 	case phase == core.PhaseMoved:
 		detail = "the new owners answer reads"
 	}

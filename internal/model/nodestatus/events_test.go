@@ -29,7 +29,7 @@ func TestEvents(t *testing.T) {
 	}{
 		"no change":         {refilling, refilling, nil},
 		"start":             {new(core.ClusterStatus), refilled, []string{"member: n1 has started", "layout: " + stable}},
-		"start in a refill": {new(core.ClusterStatus), refilling, []string{"member: n1 has started", "refill: n3 refills its disk with 16 partitions", "layout: " + stable}},
+		"start in a refill": {new(core.ClusterStatus), refilling, []string{"member: n1 has started", "refill: n3 is refilling its disk with 16 partitions", "layout: " + stable}},
 		"new member":        {two, healthy, []string{"member: n3 is a new member"}},
 		"removed":           {healthy, two, []string{"member: n3 is no longer a member"}},
 		"failures":          {healthy, coretest.Status(t, "asd"), []string{"member: n2 is suspected!", "member: n3 is dead!"}},
@@ -52,7 +52,7 @@ func TestEvents(t *testing.T) {
 		},
 		"a second, short refill": {
 			refilled, with("aar", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Start, m.Instance, m.Fill.Left = 1, 8, 0 }),
-			[]string{"member: n3 has started with an empty disk", "refill: n3 refills its disk with 16 partitions", "refill: n3 has refilled its disk"},
+			[]string{"member: n3 has started with an empty disk", "refill: n3 is refilling its disk with 16 partitions", "refill: n3 has refilled its disk"},
 		},
 		"phase": {
 			healthy, with("aaa", func(st *core.ClusterStatus, _ *core.MemberStatus) { st.Layouts.Phase = core.PhaseMoved }),

@@ -35,7 +35,7 @@ type Group struct {
 // Owner is an owner of a guarded key.
 type Owner struct {
 	ID       string `json:"id"`
-	Status   string `json:"status"`    // in the opinion of the node that was asked
+	Status   string `json:"status"`    // as seen by the node that was asked
 	Disk     string `json:"disk"`      // the ID of the disk that may vote, as 16 hexadecimal digits
 	DiskLost bool   `json:"disk_lost"` // the node has another disk, or was removed
 }

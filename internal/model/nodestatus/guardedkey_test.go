@@ -41,7 +41,7 @@ func TestGuardedKeys(t *testing.T) {
 		"one dead owner": {func(st *core.ClusterStatus) { st.Members[2].Status = core.Dead }, 2, ""},
 		"a dead owner and a lost disk": {
 			func(st *core.ClusterStatus) { st.Members[1].Renewed, st.Members[2].Status = 9, core.Dead },
-			1, "in 4 of 4 partitions, because this node reaches no majority",
+			1, "in 4 of 4 partitions, because this node cannot reach a majority",
 		},
 		"two lost disks": {
 			func(st *core.ClusterStatus) { st.Members[1].Instance, st.Members = 8, st.Members[:2] },

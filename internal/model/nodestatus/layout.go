@@ -22,10 +22,10 @@ type Progress struct {
 	R        int    `json:"r"`
 	W        int    `json:"w"`
 	Nodes    []Node `json:"nodes"` // sorted by ID
-	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	// Fallbacks is the fallback limit per partition. It is absent if every node may be a fallback.
 	Fallbacks int `json:"fallbacks,omitzero"`
 	// WaitsFor has the members that the cluster waits for. If there are none and the phase is
-	// stable, no change is under way.
+	// stable, no change is in progress.
 	WaitsFor []Wait `json:"waits_for"`
 	Removed  int    `json:"removed"`           // the number of data directories that were removed from the cluster
 	MayStop  Stop   `json:"may_stop,omitzero"` // the node that may stop, and until when; absent if none may
@@ -39,10 +39,10 @@ type Progress struct {
 // Datacentre is a datacentre with its own copies.
 type Datacentre struct {
 	Name     string `json:"name"`
-	Phase    string `json:"phase"` // of its layout; waiting if it has too few nodes, or still gives its partitions away
+	Phase    string `json:"phase"` // of its layout; waiting if it has too few nodes, or is still handing over its partitions
 	Replicas int    `json:"replicas"`
 	Nodes    int    `json:"nodes"`
-	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	// Fallbacks is the fallback limit per partition. It is absent if every node may be a fallback.
 	Fallbacks int `json:"fallbacks,omitzero"`
 }
 
@@ -52,7 +52,7 @@ type Node struct {
 	Datacentre string `json:"datacentre,omitempty"` // only if each datacentre has its own copies
 	Status     string `json:"status"`               // as in the status of a node
 	State      string `json:"state"`                // as in the status of a node
-	Partitions int    `json:"partitions"`           // in the present layout
+	Partitions int    `json:"partitions"`           // in the current layout
 	// NextPartitions is the number of partitions in the next layout. It is absent if the layout
 	// does not change.
 	NextPartitions *int `json:"next_partitions,omitempty"`
@@ -61,7 +61,7 @@ type Node struct {
 	Left        int     `json:"left,omitzero"`         // those of Copying that it has not copied yet
 	Replacement string  `json:"replacement,omitempty"` // takes over the partitions of a node that leaves
 	Delivered   bool    `json:"delivered"`             // the node has no hints, and no keys that it does not own
-	Refill      *Refill `json:"refill,omitempty"`      // absent unless it copies its partitions to an empty disk
+	Refill      *Refill `json:"refill,omitempty"`      // absent unless it is copying its partitions to an empty disk
 	// Health is the status in the node's answer to /health, or silent if there was none. Only nodes with partitions have it, and
 	// only with all=true.
 	Health string `json:"health,omitempty"`

@@ -52,7 +52,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n.addSentinelSwitches(st.SentinelSwitches, now)
 	n.addCertificate(&st.TLS, now)
 	n.addClientCertificates(st.ClientCertificates, now)
-	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
+	n.urgentWhen(st.UsersFault != "", "the users file cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
 	return n
 }
 
@@ -64,7 +64,7 @@ const twoClusters = "there are two clusters, and each may have writes that the o
 // addCluster adds the notes about members and layouts.
 func (n *noteList) addCluster(st *Status) {
 	t := &st.Transition
-	n.urgentWhen(!st.Serving && st.Drain == nil, "this node is not ready; it waits for %s", st.WaitsFor)
+	n.urgentWhen(!st.Serving && st.Drain == nil, "this node is not ready; it is waiting for %s", st.WaitsFor)
 	n.urgentWhen(st.RemovedBy != "", "%s and others have removed this node with --force, so %s", st.RemovedBy, twoClusters)
 	n.urgentWhen(st.RemovedBy == "" && len(st.OtherLine) > 0, "this node and %s have different decisions since a loss was accepted, so %s",
 		strings.Join(st.OtherLine, ", "), twoClusters)
@@ -72,10 +72,10 @@ func (n *noteList) addCluster(st *Status) {
 		"first start or reconnect the other members, and name one of them in --join; only if none is missing, use 'dynamo layout accept-loss'")
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
 	n.when(st.UnderReplicated, "under-replicated: fewer than %s", plural(st.Layout.Replicas, "node"))
-	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
-	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
+	n.when(t.Left > 0, "this node is copying partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
+	n.urgentWhen(len(t.Blocked) > 0, "the layout change is waiting for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
-		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel's log, and if it does not recover, restart the machine or replace the disk", m.ID)
+		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel log, and if it does not recover, restart the machine or replace the disk", m.ID)
 		n.urgentWhen(m.DiskFull && m.ID != st.Node && m.Status != "dead", "%s is full; enlarge its disk, or delete keys", m.ID)
 		explained := m.DiskHangs || st.Advice.covers(m.Home())
 		n.urgentWhen(m.State != "left" && m.Status == "dead" && !explained, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
@@ -94,7 +94,7 @@ func (n *noteList) addOldDisks(st *Status) {
 	untrusted := strings.Join(st.Untrusted, ", ")
 	waits := st.Serving && untrusted != ""
 	n.when(waits && st.Unverified,
-		"this node removes no deleted keys until these members are removed, or confirm that its disk is not an old copy: %s", untrusted)
+		"this node does not remove deleted keys until these members are removed, or confirm that its disk is not an old copy: %s", untrusted)
 	n.when(waits && st.Provisional,
 		"this node has a new disk, and may have joined through a removed node; it exchanges no data with these members until they answer: %s", untrusted)
 	n.urgentWhen(waits && !st.Unverified && (!st.Provisional || len(st.SetAside) > 0),
@@ -120,21 +120,21 @@ func (n *noteList) addRefills(members []Member) {
 
 // addGuarded adds the notes about guarded keys.
 func (n *noteList) addGuarded(g *Guarded, advice *Advice) {
-	n.urgentWhen(g.Unavailable > g.Lost, "guarded keys are unavailable in %d of %s, because this node reaches no majority of their owners",
+	n.urgentWhen(g.Unavailable > g.Lost, "guarded keys are unavailable in %d of %s, because this node cannot reach a majority of their owners",
 		g.Unavailable-g.Lost, plural(g.Partitions, "partition"))
 	n.urgentWhen(g.Lost > 0, "%s", g.DescribeLoss(advice))
-	n.when(len(g.Copying) > 0, "guarded keys move to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
-	n.when(g.Changing && len(g.Copying)+g.Unavailable == 0, "guarded keys move to new owners; 'dynamo layout' says what they wait for")
+	n.when(len(g.Copying) > 0, "guarded keys are moving to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
+	n.when(g.Changing && len(g.Copying)+g.Unavailable == 0, "guarded keys are moving to new owners; 'dynamo layout' says what they wait for")
 	behind := strings.Join(g.Behind, ", ")
-	n.when(g.Lacking > 0, "guarded keys lack copies, %d in all; these nodes catch up: %s", g.Lacking, behind)
-	n.when(g.Lacking == 0 && behind != "", "these nodes check whether they have missed writes of guarded keys: %s", behind)
+	n.when(g.Lacking > 0, "guarded keys lack copies, %d in total; these nodes are catching up: %s", g.Lacking, behind)
+	n.when(g.Lacking == 0 && behind != "", "these nodes are checking whether they have missed writes of guarded keys: %s", behind)
 }
 
 // DescribeLoss says in how many partitions guarded keys have lost too many disks, and how to go on.
 func (g *Guarded) DescribeLoss(advice *Advice) string {
-	goOn := "the runbook says how to go on"
+	goOn := "the runbook says how to continue"
 	if advice.AcceptLoss {
-		goOn = "to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'"
+		goOn = "to continue with the remaining data, stop the lock holders and use 'dynamo layout accept-loss --force'"
 	}
 	return fmt.Sprintf("guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; %s",
 		g.Lost, plural(g.Partitions, "partition"), goOn)
@@ -169,7 +169,7 @@ func (n *noteList) addWork(st *Status) {
 	for _, p := range h.Pending {
 		n.when(true, "this node has hints with %s for %s", plural(p.Keys, "key"), p.Target)
 	}
-	n.when(h.Refused > 0, "the space for hints is or was full: %s of %s, %d refused", space.Size(h.Bytes), space.Size(h.MaxBytes), h.Refused)
+	n.when(h.Refused > 0, "the hint storage is or was full: %s of %s, %d refused", space.Size(h.Bytes), space.Size(h.MaxBytes), h.Refused)
 	n.when(st.ReadRepair.Dropped > 0, "the memory for read repair was full: %d repairs are left to anti-entropy", st.ReadRepair.Dropped)
 	n.when(b.Throttled, "background work is reduced because requests are slow: p99 %.0f ms, threshold %.0f ms, %d of %s",
 		b.P99, b.Threshold, b.Slots, plural(b.MaxSlots, "slot"))
@@ -183,7 +183,7 @@ func (n *noteList) addCertificate(t *TLS, now time.Time) {
 	n.urgentWhen(!t.Until.IsZero() && t.Until.Sub(now) < CertificateNotice,
 		"the certificate expires soon or has expired; renew it with 'dynamo cert', or with the authority that has issued it")
 	n.urgentWhen(t.Fault != "", "the certificate files have changed and cannot be used, so the node keeps its certificate: %s", t.Fault)
-	last := "there was none since the start"
+	last := "there have been none since startup"
 	if !t.LastPlain.IsZero() {
 		last = "the last one was open at " + t.LastPlain.Format(time.RFC3339)
 	}

@@ -11,7 +11,7 @@ import (
 type RedisOrderWait struct {
 	Database int       `json:"database"` // 1 to 15
 	Commands uint64    `json:"commands"` // the commands with keys that one node got within a minute
-	Waited   uint64    `json:"waited"`   // those of them that have waited
+	Waited   uint64    `json:"waited"`   // those that have waited
 	Last     time.Time `json:"last"`     // the time of the latest wait
 	Client   string    `json:"client"`   // the address of the client that had it
 }

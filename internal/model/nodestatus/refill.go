@@ -14,7 +14,7 @@ type Refill struct {
 	Partitions     int    `json:"partitions"`                // the partitions that the node had to copy
 	Left           int    `json:"left"`                      // the partitions that it has not copied yet
 	Bytes          uint64 `json:"bytes"`                     // the size of the keys and values that it has copied
-	BytesLeft      uint64 `json:"bytes_left,omitzero"`       // an estimate; absent until something was copied
+	BytesLeft      uint64 `json:"bytes_left,omitzero"`       // an estimate; absent until something has been copied
 	BytesPerSecond uint64 `json:"bytes_per_second,omitzero"` // the recent rate
 	SecondsLeft    int64  `json:"seconds_left,omitzero"`     // an estimate; absent if there is none
 	WaitsFor       string `json:"waits_for,omitempty"`       // a member that must answer, and does not
@@ -50,9 +50,9 @@ func (r *Refill) Missing() string {
 
 // Doing returns what follows the node's name in a note about it.
 func (r *Refill) Doing() string {
-	text := "refills its disk: " + r.Missing()
+	text := "is refilling its disk: " + r.Missing()
 	if r.WaitsFor != "" {
-		text += "; it waits for " + r.WaitsFor + ", which does not answer"
+		text += "; it is waiting for " + r.WaitsFor + ", which does not answer"
 	}
 	return text
 }

@@ -87,9 +87,9 @@ func (st *Status) whyOverdue() string {
 	case paused == PausedForLayout:
 		return "it is paused until the layout change ends; 'dynamo layout' says what the change waits for"
 	case dead:
-		return "it waits for " + peer + ", which is dead"
+		return "it is waiting for " + peer + ", which is dead"
 	case peer != "":
-		return "it waits for " + peer + ", which must answer for 7 minutes without a restart; check its log and its network"
+		return "it is waiting for " + peer + ", which must answer for 7 minutes without a restart; check its log and its network"
 	}
 	return "no member blocks it; if the delay grows, check for overloaded nodes and undelivered hints"
 }

@@ -18,12 +18,12 @@ const longLag = 15 * time.Minute
 type Replication struct {
 	From string `json:"from"` // the datacentre that has acknowledged the writes
 	To   string `json:"to"`   // the datacentre that gets them
-	// Lag is an upper limit: all owners in the receiving datacentre have the writes that were acknowledged more than so many
-	// seconds ago. It is absent until it has been measured since the start of this node.
+	// Lag is an upper bound: all owners in the receiving datacentre have the writes that were acknowledged more than this many
+	// seconds ago. It is absent until it has been measured since this node started.
 	Lag float64 `json:"lag_seconds,omitzero"`
 	// Skipped has the nodes that were dead during the measurement. The lag does not cover writes stored by or for them.
 	Skipped []string `json:"skipped,omitempty"`
-	// Progress says in words what the next measurement does or waits for. It is absent between two measurements.
+	// Progress describes what the next measurement does or waits for. It is absent between two measurements.
 	Progress string `json:"progress,omitempty"`
 	Leaving  bool   `json:"leaving,omitzero"` // the sending datacentre refuses clients, to leave the cluster
 }

@@ -20,7 +20,7 @@ type Status struct {
 	Node     string   `json:"node"`
 	Cluster  string   `json:"cluster"`             // 16 hexadecimal digits; empty if the node has no cluster yet
 	Serving  bool     `json:"serving"`             // the node answers clients
-	WaitsFor string   `json:"waits_for,omitempty"` // why it does not serve
+	WaitsFor string   `json:"waits_for,omitempty"` // why it is not serving
 	Members  []Member `json:"members"`             // all members that have not been removed
 	Layout   Layout   `json:"layout"`
 	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
@@ -51,7 +51,7 @@ type Status struct {
 	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
 	ClockTied         bool        `json:"clock_tied,omitzero"` // the offset exceeds 10 s, but half of the members share this clock
 	Transition        Transition  `json:"transition"`
-	UnownedPartitions int         `json:"leftovers"` // partitions that this node does not own, but of which it still has keys
+	UnownedPartitions int         `json:"leftovers"` // partitions that this node does not own, but for which it still has keys
 	AntiEntropy       AntiEntropy `json:"anti_entropy"`
 	Hints             Hints       `json:"hints"`
 	ReadRepair        ReadRepair  `json:"read_repair"`
@@ -69,13 +69,13 @@ type Status struct {
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
 	// all=true in the cluster.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
-	// RedisRefusals has the commands of Redis that were refused as unsupported, the latest first: at this node, or with all=true
+	// RedisRefusals has the Redis commands that were refused as unsupported, latest first: at this node, or with all=true
 	// in the cluster.
 	RedisRefusals []RedisRefusal `json:"redis_refusals,omitempty"`
-	// RedisOrderWaits has the databases of Redis in which most commands have waited for the order of their connection, during
+	// RedisOrderWaits has the Redis databases in which most commands have waited for the order of their connection, during
 	// a minute of the last hour: at this node, or with all=true at any node.
 	RedisOrderWaits []RedisOrderWait `json:"redis_order_waits,omitempty"`
-	// SentinelSwitches has the last ten moves of master names that this node has announced to Redis clients, the latest first.
+	// SentinelSwitches has the last ten moves of master names that this node has announced to Redis clients, latest first.
 	SentinelSwitches []SentinelSwitch `json:"sentinel_switches,omitempty"`
 	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys, client certificates and refusals are missing.
 	Unanswered []string `json:"unanswered,omitempty"`
@@ -84,16 +84,16 @@ type Status struct {
 // Guarded is the state of guarded keys, in the opinion of this node.
 type Guarded struct {
 	Partitions int `json:"partitions"`
-	// Unavailable counts the partitions in which this node reaches no majority of the owners, so that it refuses their
+	// Unavailable counts the partitions in which this node cannot reach a majority of the owners, so it refuses their
 	// guarded keys.
 	Unavailable int `json:"unavailable"`
-	// Lost counts those of them that have lost too many disks. They stay unavailable until an operator accepts the loss.
+	// Lost counts those that have lost too many disks. They stay unavailable until an operator accepts the loss.
 	Lost     int      `json:"lost"`
-	Changing bool     `json:"changing"`          // guarded keys move to new owners or disks
+	Changing bool     `json:"changing"`          // guarded keys are moving to new owners or disks
 	Copying  []string `json:"copying,omitempty"` // the nodes that have not copied them yet
 	// Lacking counts the copies of guarded keys that live owners have missed. They catch up in the background.
 	Lacking uint64 `json:"lacking"`
-	// Behind has the owners that lack copies, and those that have not compared their keys with the others since their start.
+	// Behind has the owners that lack copies, and those that have not compared their keys with the others since startup.
 	Behind []string `json:"behind,omitempty"`
 	// HighestVersion is the highest version that a guarded key can have at present.
 	HighestVersion uint64 `json:"highest_version,string"`
@@ -106,7 +106,7 @@ type TLS struct {
 	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
 	// Optional means that the node also accepts connections without TLS.
 	Optional bool `json:"optional,omitzero"`
-	// LastPlain is when the node last had a connection without TLS. It is absent if there was none since the start.
+	// LastPlain is when the node last had a connection without TLS. It is absent if there has been none since startup.
 	LastPlain time.Time `json:"last_plain_connection,omitzero"`
 }
 
@@ -116,8 +116,8 @@ type Member struct {
 	Address    string `json:"address"`
 	Zone       string `json:"zone"`
 	Datacentre string `json:"datacentre"`
-	Status     string `json:"status"` // alive, suspected or dead in the opinion of this node
-	// State is joining, active, leaving, left (it gave everything away and can be stopped for good) or spare
+	Status     string `json:"status"` // alive, suspected or dead as seen by this node
+	// State is joining, active, leaving, left (it has handed over everything and can be decommissioned) or spare
 	// (it has no partitions until it replaces another member).
 	State      string `json:"state"`
 	Partitions int    `json:"partitions"` // the partitions that the member owns in the newest layout
@@ -128,18 +128,18 @@ type Member struct {
 	KeepsTables bool `json:"keeps_tables,omitzero"`
 	// NeedsSalvage means that it could not copy all of their data. An operator must salvage or remove the tables.
 	NeedsSalvage bool `json:"needs_salvage,omitzero"`
-	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
+	// DiskHangs means that the member last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
-	// DiskFull means that the member has last reported that it refuses new data.
+	// DiskFull means that the member last reported that it refuses new data.
 	DiskFull bool `json:"disk_full,omitzero"`
 	// Unplaced means that the member's datacentre has no replicas, although other datacentres have their own.
 	Unplaced bool `json:"unplaced,omitzero"`
 	// UsesDatacentre is the datacentre whose replicas answer the member's requests. It is absent unless that is not the
-	// member's own one, as while the member moves or waits for its first replicas.
+	// member's own, as while the member moves or waits for its first replicas.
 	UsesDatacentre string `json:"uses_datacentre,omitempty"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
 	TooOld bool    `json:"too_old,omitzero"`
-	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
+	Refill *Refill `json:"refill,omitempty"` // absent unless it is copying its partitions to an empty disk
 	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
 	// acknowledged writes.
 	Incomplete int `json:"incomplete,omitzero"`
@@ -153,8 +153,8 @@ type Layout struct {
 	Replicas   int    `json:"replicas"`   // N
 	R          int    `json:"r,omitzero"` // the read quorum of requests that do not choose their own; absent without a layout
 	W          int    `json:"w,omitzero"` // the write quorum of requests that do not choose their own; absent without a layout
-	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
-	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	Phase      string `json:"phase"`      // stable, copying (even when only guarded keys move) or moved
+	// Fallbacks is the fallback limit per partition. It is absent if every node may be a fallback.
 	Fallbacks int `json:"fallbacks,omitzero"`
 }
 
@@ -172,7 +172,7 @@ type AntiEntropy struct {
 	Pairs         int       `json:"pairs"`          // pairs of a partition and a peer to compare
 	Compared      int       `json:"compared"`       // pairs that were compared since the start or the latest layout change
 	Since         time.Time `json:"since,omitzero"` // all pairs were compared after this time; absent before that
-	Repaired      uint64    `json:"keys_repaired"`  // on this node or a peer, since the start
+	Repaired      uint64    `json:"keys_repaired"`  // on this node or a peer, since startup
 }
 
 // Hints describes the hints and markers on this node. The counts after Pending are since
@@ -194,7 +194,7 @@ type Pending struct {
 	Keys   uint64 `json:"keys"`
 }
 
-// ReadRepair counts read repairs since the start of the process.
+// ReadRepair counts read repairs since the process started.
 type ReadRepair struct {
 	Sent    uint64 `json:"sent"`    // to other owners
 	Own     uint64 `json:"own"`     // of this node's own replica
@@ -203,11 +203,11 @@ type ReadRepair struct {
 	Failed  uint64 `json:"failed"`
 }
 
-// Forgetting counts removed tombstones and clock entries since the start of the process.
+// Forgetting counts removed tombstones and clock entries since the process started.
 type Forgetting struct {
 	Reaped    uint64  `json:"reaped"`              // deleted keys that were removed from this node
 	Pruned    uint64  `json:"pruned"`              // clock entries that were removed from this node
-	Waiting   int     `json:"waiting"`             // keys that wait for the end of their removal round
+	Waiting   int     `json:"waiting"`             // keys waiting for their removal round to end
 	Cancelled uint64  `json:"cancelled"`           // cancelled rounds of this node
 	BlockedBy Blocker `json:"blocked_by,omitzero"` // the member that blocks all rounds; absent if none does
 	// Overdue is the oldest deleted or expired key that should already be removed: on this node, or with all=true in the

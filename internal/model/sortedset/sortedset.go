@@ -56,7 +56,7 @@ func Encode(members []Member) []byte {
 func Decode(data []byte) (members []Member, err error) {
 	r := decode.NewReader(data)
 	if r.Byte("format") != format || r.Len() == 0 {
-		return nil, errors.New("the value is no sorted set")
+		return nil, errors.New("the value is not a sorted set")
 	}
 	for r.Len() > 0 && r.Err() == nil {
 		m := Member{Name: r.Bytes(uint64(len(data))), Score: math.Float64frombits(r.BigEndian64("score"))}

@@ -34,7 +34,7 @@ func (a *Answer) Version() (uint64, error) {
 	tag := a.Header.Get("ETag")
 	version, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(tag, "W/"), `"`), 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("the header ETag of the answer is %.64q, which is no version", tag)
+		return 0, fmt.Errorf("the ETag header of the answer is %.64q, which is not a version", tag)
 	}
 	return version, nil
 }

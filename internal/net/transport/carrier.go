@@ -16,7 +16,7 @@ var (
 
 	// ErrFinished means that a peer has accepted a message and wants no more over this connection.
 	// That is no failure, so the next connection may follow at once.
-	ErrFinished = errors.New("the peer has finished the connection")
+	ErrFinished = errors.New("the peer has closed the connection")
 )
 
 // Carrier is a protocol that carries messages over a connection.

@@ -26,7 +26,7 @@ func (t *Transport) Accept(state *tls.ConnectionState, from string) (*Inbound, e
 	senders, err := t.options.Rule.Nodes(state)
 	if err != nil {
 		if t.logs.refusedPeer.Due() {
-			t.options.Logger.Warn("connection of a peer refused", "from", from, "error", err)
+			t.options.Logger.Warn("connection from a peer refused", "from", from, "error", err)
 		}
 		return nil, err
 	}

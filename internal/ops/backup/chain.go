@@ -43,7 +43,7 @@ func (c chain) checkLink() error {
 	case before.ID:
 		return nil
 	case "":
-		return fmt.Errorf("%s has everything, so it must be the first file", f.File)
+		return fmt.Errorf("%s is a full backup, so it must be the first file", f.File)
 	}
 	return fmt.Errorf("%s has the changes since the backup %s, but %s is the backup %s; name the files in the order in which they were made",
 		f.File, f.Since, before.File, before.ID)

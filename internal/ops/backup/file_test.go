@@ -226,9 +226,9 @@ func TestChangedFiles(t *testing.T) {
 		name, want string
 		file       []byte
 	}{
-		{"CR LF to LF", "line ends", replace("\r\n", "\n")},
-		{"LF to CR LF", "line ends", replace("\n", "\r\n")},
-		{"LF to CR", "line ends", replace("\n", "\r")},
+		{"CR LF to LF", "line endings", replace("\r\n", "\n")},
+		{"LF to CR LF", "line endings", replace("\n", "\r\n")},
+		{"LF to CR", "line endings", replace("\n", "\r")},
 		{"UTF-8", "saved as text", bytes.ToValidUTF8(whole, []byte("\uFFFD"))},
 		{"Latin-1", "saved as text", []byte(string([]rune{0x89}) + string(whole[1:]))},
 		{"UTF-16", "PowerShell", append([]byte("\xff\xfe"), utf16...)},

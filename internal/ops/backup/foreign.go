@@ -19,7 +19,7 @@ func describe(begin []byte) string {
 	case text == "":
 		return "it is empty"
 	case begins("\x89"+name+"\n", "\x89"+name+"\r\r", "\x89"+name+"\r\n\x1a\r\n", "\x89"+name+"\r\x1a"):
-		return "its line ends were converted; copy it again as a binary file"
+		return "its line endings were converted; copy it again as a binary file"
 	case begins("\xef\xbb\xbf", "?"+name, name),
 		begins("\xef\xbf\xbd" + name),                // the first byte is no UTF-8
 		begins("\xc2\x89"+name, "\xe2\x80\xb0"+name), // it was taken for Latin-1 or Windows-1252

@@ -104,7 +104,7 @@ func (c *Codec) readHead(r io.Reader) (h Head, size int, err error) {
 	case n < len(begin) || !bytes.HasPrefix(begin, []byte(signature)):
 		return h, 0, errors.New(describe(begin[:n]))
 	case begin[len(signature)] < formatValues || begin[len(signature)] > formatRows:
-		return h, 0, fmt.Errorf("it has version %d of the format, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatRows)
+		return h, 0, fmt.Errorf("it has format version %d, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatRows)
 	}
 	f, err := readChecked(r)
 	if err == nil && f.kind != kindHead {

@@ -217,7 +217,7 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 // interrupted warns too.
 func (t *taking) notePartial(p *piece) {
 	if !p.partial && t.partial.Add(1) == 1 {
-		t.Nodes.tell("warning: the " + t.name + " may lack keys or have old values, because owners are down or refill their disks; " +
+		t.Nodes.tell("warning: the " + t.name + " may lack keys or have old values, because owners are down or refilling their disks; " +
 			"make another one when 'dynamo status' shows neither")
 	}
 	p.partial = true

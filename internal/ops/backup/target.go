@@ -10,7 +10,7 @@ import (
 )
 
 // errComplete means that the file for a backup has a complete one already.
-var errComplete = errors.New("it has a complete backup already; name another file")
+var errComplete = errors.New("it already contains a complete backup; name another file")
 
 // openTarget opens the file for a backup. If it has an interrupted backup, the writer continues that one.
 // seen is called for each part that the file has.
@@ -34,7 +34,7 @@ func prepare(c *Codec, f *os.File, h *Head, seen func(Progress)) (*writer, error
 	case !stat.Mode().IsRegular():
 		return nil, errors.New("it is not a regular file; use - for standard output")
 	case isLocked(f):
-		return nil, errors.New("another process is writing it; wait until that one has ended")
+		return nil, errors.New("another process is writing it; wait until it has finished")
 	}
 	if stat.Size() == 0 {
 		w := newWriter(c, h)

@@ -58,7 +58,7 @@ func (w *writer) mark() error {
 		return w.err
 	}
 	if w.stream {
-		w.err = errors.New("the cluster has got its first guarded keys during the backup, and the start of the output cannot be changed")
+		w.err = errors.New("the cluster received its first guarded keys during the backup, and the start of the output cannot be changed")
 		return w.err
 	}
 	_, w.err = w.out.(io.WriterAt).WriteAt([]byte{w.format}, int64(len(signature)))

@@ -578,8 +578,8 @@ func TestTable(t *testing.T) {
 	}
 	got := r.Table()
 	for _, want := range []string{
-		"workload a: zipfian keys, 7 of them with 8 bytes\n9 callers through http, 70 operations a second, 70 % of the peak\n",
-		"written in 2.0 s, 3 a second", "10 operations in 5.0 s: 2 a second", "interrupted", "2 reads were of missing keys",
+		"workload a: zipfian keys, 7 of them with 8 bytes\n9 callers through http, 70 operations per second, 70 % of the peak\n",
+		"written in 2.0 s, 3 per second", "10 operations in 5.0 s: 2 per second", "interrupted", "2 reads were of missing keys",
 		"4 operations were due but never sent", "did not run for up to 250 ms", "3 operations failed:\n  3 timeout, for example: late\n", "at 1.2 s: n3 killed",
 		"since it was sent   10      2       3", "  get  ", "  put  ", "before",
 	} {
@@ -588,7 +588,7 @@ func TestTable(t *testing.T) {
 		}
 	}
 	r.PeakRate = 0
-	if got := r.Title(); !strings.HasSuffix(got, "70 operations a second") {
+	if got := r.Title(); !strings.HasSuffix(got, "70 operations per second") {
 		t.Errorf("%s", got)
 	}
 	r.TargetRate = 0
@@ -625,14 +625,14 @@ func TestUsage(t *testing.T) {
 			reportOf(a, b, same),
 			`{"nodes":[{"id":"n1","cpu_seconds":1.5,"rss_bytes":2097152,"peak_rss_bytes":3145728},` +
 				`{"id":"n2","cpu_seconds":2},{"id":"n3","process_of":"n1"}],"cpu":35}`,
-			"\n35.0 µs of CPU time for each operation, on all nodes together\n" +
+			"\n35.0 µs of CPU time per operation, across all nodes\n" +
 				"  n1: 1.5 s of CPU, 2 MiB in memory, 3 at most since it was started\n" +
 				"  n2: 2.0 s of CPU\n  n3: in the process of n1\n",
 		},
 		{
 			reportOf(b, lost),
 			`{"nodes":[{"id":"n2","cpu_seconds":2},{"id":"n4","unknown":"no answer"}],"cpu":0}`,
-			"\nthe CPU of an operation is not known\n  n2: 2.0 s of CPU\n  n4: not known, no answer\n",
+			"\nthe CPU time per operation is not known\n  n2: 2.0 s of CPU\n  n4: not known, no answer\n",
 		},
 	} {
 		if got := json(c.report); got != c.json {

@@ -97,9 +97,9 @@ func (r *Report) describeCallers() string {
 	callers := fmt.Sprintf("%d callers through %s, ", r.Concurrency, r.Protocol)
 	switch {
 	case r.TargetRate > 0 && r.PeakRate > 0:
-		return callers + fmt.Sprintf("%.0f operations a second, %.0f %% of the peak", r.TargetRate, 100*r.TargetRate/r.PeakRate)
+		return callers + fmt.Sprintf("%.0f operations per second, %.0f %% of the peak", r.TargetRate, 100*r.TargetRate/r.PeakRate)
 	case r.TargetRate > 0:
-		return callers + fmt.Sprintf("%.0f operations a second", r.TargetRate)
+		return callers + fmt.Sprintf("%.0f operations per second", r.TargetRate)
 	}
 	return callers + "closed loop"
 }
@@ -109,9 +109,9 @@ func (r *Report) Table() string {
 	var b strings.Builder
 	b.WriteString(r.describeWorkload() + "\n" + r.describeCallers() + "\n")
 	if r.Load != nil {
-		fmt.Fprintf(&b, "the keys were written in %.1f s, %.0f a second\n", r.Load.Seconds, r.Load.Rate)
+		fmt.Fprintf(&b, "the keys were written in %.1f s, %.0f per second\n", r.Load.Seconds, r.Load.Rate)
 	}
-	fmt.Fprintf(&b, "\n%d operations in %.1f s: %.0f a second\n", r.Operations, r.Seconds, r.Rate)
+	fmt.Fprintf(&b, "\n%d operations in %.1f s: %.0f per second\n", r.Operations, r.Seconds, r.Rate)
 	r.notes(&b)
 	b.WriteString("\n")
 	r.latencies(&b)
@@ -129,7 +129,7 @@ const longPause = 100
 // notes writes everything that a reader must know to interpret the latencies.
 func (r *Report) notes(b *strings.Builder) {
 	if r.Interrupted {
-		b.WriteString("The run was interrupted. These are its results until then.\n")
+		b.WriteString("The run was interrupted. These are its results so far.\n")
 	}
 	if r.OutOfKeys {
 		b.WriteString("The run ended early, because it had deleted all keys. More keys make it longer.\n")
@@ -185,9 +185,9 @@ func (r *Report) latencies(b *strings.Builder) {
 func (r *Report) usage(b *strings.Builder) {
 	switch {
 	case r.CPUPerOperation > 0:
-		fmt.Fprintf(b, "\n%.1f µs of CPU time for each operation, on all nodes together\n", r.CPUPerOperation)
+		fmt.Fprintf(b, "\n%.1f µs of CPU time per operation, across all nodes\n", r.CPUPerOperation)
 	case len(r.Nodes) > 0:
-		b.WriteString("\nthe CPU of an operation is not known\n")
+		b.WriteString("\nthe CPU time per operation is not known\n")
 	}
 	for _, n := range r.Nodes {
 		fmt.Fprintf(b, "  %s: %s\n", n.ID, n.text())

@@ -110,7 +110,7 @@ func (c *checker) compareTrees() {
 		case !intact:
 			c.note("%s still includes lost keys; the node rebuilds it when it finds the damage", recordName(core.TreeKey(p)))
 		default:
-			c.addTreeDamage(p, "it does not match the data, so anti-entropy would miss differences to the other owners")
+			c.addTreeDamage(p, "it does not match the data, so anti-entropy would miss differences from the other owners")
 		}
 	}
 }

@@ -269,8 +269,8 @@ func TestDamage(t *testing.T) {
 			s[kept] = record(version.Siblings{}, core.HintOwner{Node: "n2", Data: true})
 			s.addDerived()
 		}, `the hint of the key "kept"`, "without a sibling set", doctor.CostStore},
-		{"a missing hint", func(s store) { delete(s, kept) }, "the tally of hints", "but there are 0 of 0", doctor.CostStore},
-		{"a missing tally", func(s store) { delete(s, string(core.HintTallyKey(partitionOf("kept")))) }, "the tally of hints", "it counts 0 hints", doctor.CostStore},
+		{"a missing hint", func(s store) { delete(s, kept) }, "the hint tally", "but there are 0 of 0", doctor.CostStore},
+		{"a missing tally", func(s store) { delete(s, string(core.HintTallyKey(partitionOf("kept")))) }, "the hint tally", "it counts 0 hints", doctor.CostStore},
 		{"a missing key", func(s store) { delete(s, key0) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a changed key", func(s store) { s[key0] = record(newSiblings("a", "b")) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a wrong cell", func(s store) {

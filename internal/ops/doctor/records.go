@@ -265,13 +265,13 @@ func recordName(key []byte) string {
 	indexed, _, _, isIndex := core.ParseRowIndexKey(key)
 	switch {
 	case isIndex:
-		return fmt.Sprintf("the index of the rows in partition %d", indexed)
+		return fmt.Sprintf("the row index in partition %d", indexed)
 	case core.IsDataKey(key) && len(key) > core.KeyHeaderBytes:
 		return core.KeyAt(key).Describe()
 	case core.IsHintKey(key) && len(key) > core.KeyHeaderBytes:
 		return "the hint of " + core.KeyAt(key).Describe()
 	case core.IsTallyKey(key):
-		return fmt.Sprintf("the tally of hints of partition %d", core.TallyPartition(key))
+		return fmt.Sprintf("the hint tally of partition %d", core.TallyPartition(key))
 	case core.IsDueKey(key):
 		return "an entry of the due index"
 	case core.IsGuardedKey(key):

@@ -79,7 +79,7 @@ func (x *rowIndex) count(number uint64) (rows uint64, whole bool) {
 // compareRowIndexes checks that each index has all rows. More do no harm, because only the records say what a row has.
 func (c *checker) compareRowIndexes() {
 	if c.rowPages > maxPages {
-		c.note("the indexes of rows have %d pages; they are compared with the rows only up to %d", c.rowPages, maxPages)
+		c.note("the row indexes have %d pages; they are compared with the rows only up to %d", c.rowPages, maxPages)
 		return
 	}
 	for _, p := range slices.Sorted(maps.Keys(c.rowIndexes)) {
@@ -89,7 +89,7 @@ func (c *checker) compareRowIndexes() {
 		switch rows, whole := x.count(0); {
 		case x.marked:
 		case hasRoot && !whole:
-			d.What = "a page is missing; the node builds the index again when it needs that page"
+			d.What = "a page is missing; the node rebuilds the index when it needs that page"
 			c.add(d)
 		case rows < x.records:
 			d.What, d.Cost = fmt.Sprintf("it has %d of %d rows, so ranges and watches at this node would miss the others", rows, x.records), CostStore

@@ -46,7 +46,7 @@ func TestMeasure(t *testing.T) {
 		reports = append(reports, r)
 	}
 	lines := strings.Split(Table(reports), "\n")
-	if got := strings.Fields(strings.TrimPrefix(lines[2], "operations a second")); !slices.Equal(got, Names()) {
+	if got := strings.Fields(strings.TrimPrefix(lines[2], "operations per second")); !slices.Equal(got, Names()) {
 		t.Errorf("the columns are %q; want %q", got, Names())
 	}
 	rows := 0

@@ -13,7 +13,7 @@ const (
 		"--format csv turns this warning off"
 
 	doubtEscape = "a cell has a backslash or NULL, which is imported as text; " + useDumpFormat
-	doubtQuote  = "a quote is read as quoting of CSV, which changes cells and joins rows of a file without quoting; " + useDumpFormat
+	doubtQuote  = "a quote is read as CSV quoting, which changes cells and joins rows of a file without quoting; " + useDumpFormat
 	doubtEmpty  = `"" is imported as null, like an empty cell; to keep empty strings, export JSON, or use COPY's text with --format postgres`
 	doubtCR     = "the row ends with CR LF, but the header with LF; if the CR belongs to the last cell, put that cell in quotes"
 	doubtNull   = "NULL is imported as null; mysql -B prints the text 'NULL' in the same way, so export JSON if the table has that text"

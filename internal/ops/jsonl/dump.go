@@ -35,7 +35,7 @@ func (r *rows) readDumpCell() (cell, error) {
 }
 
 func (r *rows) unknownEscape(code byte) error {
-	return fmt.Errorf(`a backslash stands before %q, which %s does not write; check --format, or write a backslash as \\`, []byte{code}, r.format)
+	return fmt.Errorf(`a backslash precedes %q, which %s does not write; check --format, or write a backslash as \\`, []byte{code}, r.format)
 }
 
 // skipEndOfCopy consumes the line with which pg_dump ends a table, and reports whether it follows.

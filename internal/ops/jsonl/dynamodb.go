@@ -113,7 +113,7 @@ func (it *item) addValue(what, typ string, first json.Token) {
 	case typ == "NULL" && truth:
 		it.add("null")
 	default:
-		it.failf("%s has the type %s with %s, which a full export of DynamoDB cannot have", what, quote(typ), quote(fmt.Sprint(first)))
+		it.failf("%s has the type %s with %s, which a full DynamoDB export cannot have", what, quote(typ), quote(fmt.Sprint(first)))
 	}
 }
 

@@ -119,7 +119,7 @@ func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
 	}
 	var earlier uint64
 	if earlier, m.err = m.seen.first(r.Name(), m.line); earlier != 0 {
-		m.noteBad(r.Name(), fmt.Errorf("line %d has it already; keep one of them, or list the values as siblings", earlier))
+		m.noteBad(r.Name(), fmt.Errorf("line %d already has it; keep one of them, or list the values as siblings", earlier))
 	}
 	return r, earlier == 0 && m.err == nil
 }

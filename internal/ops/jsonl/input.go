@@ -38,7 +38,7 @@ func OpenText(file io.Reader) (*bufio.Reader, error) {
 	case backup.HasSignature(begin):
 		return nil, errors.New("it is a backup; use dynamo restore")
 	case begins("REDIS0", "VALKEY0"):
-		return nil, errors.New("it is an RDB file of Redis; examples/fromredis shows how to copy its keys")
+		return nil, errors.New("it is a Redis RDB file; examples/fromredis shows how to copy its keys")
 	case begins("PK\x03\x04", "\xd0\xcf\x11\xe0"):
 		return nil, errors.New(`it is compressed, or a spreadsheet; decompress it first, or save it as "CSV UTF-8"`)
 	case begins("\x1f\x8b", "\x28\xb5\x2f\xfd", "BZh", "\xfd7zXZ"):
@@ -56,7 +56,7 @@ func OpenText(file io.Reader) (*bufio.Reader, error) {
 // readError explains an error of the input.
 func readError(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the file is cut off; copy it again")
+		return errors.New("the file is truncated; copy it again")
 	}
 	return fmt.Errorf("the file cannot be read: %w", err)
 }

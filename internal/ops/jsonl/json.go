@@ -37,7 +37,7 @@ func newTokens(text []byte) *tokens {
 	case !json.Valid(text):
 		t.failf("it is not valid JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
 	case hasHalfPair(text):
-		t.failf(`it has half of a surrogate pair, such as \udc80, which is no character; put such bytes into fields such as value_base64`)
+		t.failf(`it has half of a surrogate pair, such as \udc80, which is not a character; put such bytes into fields such as value_base64`)
 	}
 	return t
 }
@@ -161,7 +161,7 @@ func (t *tokens) bytes(field string, token json.Token) []byte {
 	text, ok := token.(string)
 	b, err := base64.StdEncoding.DecodeString(text)
 	if !ok {
-		err = errors.New("it is no string")
+		err = errors.New("it is not a string")
 	}
 	if err != nil {
 		t.failf("%s is not base64 with padding: %w", field, err)

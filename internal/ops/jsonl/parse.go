@@ -170,7 +170,7 @@ func (p *parser) completeRow(collection, sortKey []byte) {
 	case p.record.Database != 0:
 		p.failf("a row cannot be guarded; remove row or db")
 	case len(collection) > id.MaxCollectionBytes:
-		p.failf("the key has %d bytes; the name of a collection has at most %d", len(collection), id.MaxCollectionBytes)
+		p.failf("the key has %d bytes; a collection name has at most %d", len(collection), id.MaxCollectionBytes)
 	case len(sortKey) < 1 || len(sortKey) > id.MaxSortKeyBytes:
 		p.failf("row has %d bytes; it must have 1 to %d", len(sortKey), id.MaxSortKeyBytes)
 	default:
@@ -184,7 +184,7 @@ func (p *parser) complete() {
 	guarded, hasSiblings := r.Database != 0, len(r.Values) > 0
 	switch {
 	case r.Key.IsZero():
-		p.failf("it has no key; write for example %s", example)
+		p.failf("it has no key; write, for example, %s", example)
 	case !hasSiblings && v.Type == types.None:
 		p.failf("it has no value, siblings, members or fields")
 	case guarded && (hasSiblings || v.Timestamp != 0):

@@ -59,7 +59,7 @@ func TestGoodLines(t *testing.T) {
 
 // badLines has lines, and a part of their errors.
 var badLines = [][2]string{
-	{`{"key":"a","scores":{"x":1}}`, "only the databases 1 to 15 have sorted sets"},
+	{`{"key":"a","scores":{"x":1}}`, "only databases 1 to 15 have sorted sets"},
 	{`{"key":"a","db":1,"scores":{}}`, "the sorted set is empty"},
 	{`{"key":"a","db":1,"scores":{"x":"nan"}}`, "it must be a number"},
 	{`{"key":"a","db":1,"scores":{"x":1e999}}`, "it must be a number"},
@@ -87,7 +87,7 @@ var badLines = [][2]string{
 	{`{"key":"a","value":"\ud83dx"}`, "half of a surrogate pair"},
 	{`{"key":"a","value_base64":"YQ"}`, "value_base64 is not base64 with padding"},
 	{`{"key":"a","value_base64":1234}`, "value_base64 is not base64"},
-	{`{"key":"a","value":"b","ttl":"soon"}`, "a time with a unit"},
+	{`{"key":"a","value":"b","ttl":"soon"}`, "a duration with a unit"},
 	{`{"key":"a","value":"b","ttl":"-1s"}`, "above 0"},
 	{`{"key":"a","value":"b","expires":0}`, "after 1970"},
 	{`{"key":"a","value":"b","expires":18934560000}`, "within 100 years"},

@@ -57,7 +57,7 @@ func (s *splitter) next() ([]byte, error) {
 			return nil, err
 		case errors.Is(err, io.EOF):
 			s.begin()
-			return nil, errors.New("the array lacks its ], so the file may be cut off")
+			return nil, errors.New("the array lacks its ], so the file may be truncated")
 		case err != nil:
 			s.begin()
 			return nil, readError(err)
@@ -97,7 +97,7 @@ func (s *splitter) readObject() ([]byte, error) {
 		c, err := s.in.ReadByte()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, errors.New("the object is not closed, so the file may be cut off")
+			return nil, errors.New("the object is not closed, so the file may be truncated")
 		case err != nil:
 			return nil, readError(err)
 		case s.text.size()-min(size.saved, s.spare) >= s.limit:
@@ -120,7 +120,7 @@ func (s *splitter) readObject() ([]byte, error) {
 			return nil, errors.New("the object is not closed before the next one")
 		case c == '{' || c == '[':
 			if depth++; depth > maxDepth {
-				return nil, fmt.Errorf("the object is nested in more than %d levels", maxDepth)
+				return nil, fmt.Errorf("the object is nested more than %d levels deep", maxDepth)
 			}
 		case c == '}' || c == ']':
 			depth--

@@ -79,18 +79,18 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	for _, tt := range [][2]string{
 		{backup, "it is a backup; use dynamo restore"},
 		{gzipped(backup), "it is a backup"},
-		{"REDIS0011\xfa", "it is an RDB file"},
+		{"REDIS0011\xfa", "it is a Redis RDB file"},
 		{"\x28\xb5\x2f\xfd", "it is compressed"},
 		{"\xff\xfe\x00\x00{\x00\x00\x00", "it is in UTF-32"},
 		{"key,value\r\na,b", `1:"key,value" is not a JSON object`},
-		{strings.TrimSuffix(gzipped(lines), "\x00"), "1:a 2:😀 3:the file is cut off"},
+		{strings.TrimSuffix(gzipped(lines), "\x00"), "1:a 2:😀 3:the file is truncated"},
 		{inUTF16(a+"\n", binary.LittleEndian) + "\x00\xd8x\x00", "1:a 2:the file cannot be read: its UTF-16 has half"},
 		{"[" + a + ",\n", "1:a 2:the array lacks its ]"},
 		{"[[" + a + "]]", `1:"[{`},
 		{a + "\n" + b[:10], "1:a 2:the object is not closed, so"},
 		{a[:len(a)-1] + "\n" + b, "1:the object is not closed before the next one"},
 		{"{\"key\":\"a\nb\"}", "1:a string is not closed on its line"},
-		{`{"key":` + strings.Repeat("[", maxDepth), "1:the object is nested in more than 100 levels"},
+		{`{"key":` + strings.Repeat("[", maxDepth), "1:the object is nested more than 100 levels deep"},
 		{`{"key":"` + strings.Repeat("k", 1000), "1:the object has more than 1000 bytes"},
 	} {
 		if got := summary(tt[0]); !strings.HasPrefix(got, tt[1]) {

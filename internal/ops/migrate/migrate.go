@@ -20,7 +20,7 @@ var (
 	// ErrInvalid means that the options are invalid for this directory.
 	ErrInvalid = errors.New("invalid migration")
 	// ErrOther means that there is an unfinished migration to another engine.
-	ErrOther = errors.New("another migration is half done")
+	ErrOther = errors.New("another migration is unfinished")
 	// ErrNoRoom means that the disk has too little free space for the copy.
 	ErrNoRoom = errors.New("the disk has no space for the copy")
 	// ErrDiffers means that the copy differs from the data of the old engine, which
@@ -135,7 +135,7 @@ func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, e
 }
 
 // errKept says that a migration would remove tables that may have the only copy of some keys.
-var errKept = errors.New("the node keeps damaged tables; start it, and migrate when dynamo status does not name them any more")
+var errKept = errors.New("the node keeps damaged tables; start it, and migrate when dynamo status no longer lists them")
 
 func refuseKept(*storage.Kept) error { return errKept }
 
@@ -163,12 +163,12 @@ func (r *migration) checkEngine(name string) error {
 		case d.Name == name && d.Durable:
 			return nil
 		case d.Name == name:
-			return fmt.Errorf("%w: the engine %q keeps nothing on a disk", ErrInvalid, name)
+			return fmt.Errorf("%w: the engine %q keeps nothing on disk", ErrInvalid, name)
 		case d.Durable:
 			names = append(names, d.Name)
 		}
 	}
-	return fmt.Errorf("%w: the engine %q is not known; there are: %s", ErrInvalid, name, strings.Join(names, ", "))
+	return fmt.Errorf("%w: the engine %q is unknown; the engines are %s", ErrInvalid, name, strings.Join(names, ", "))
 }
 
 // run runs the steps that are left, and fills the result.
@@ -190,7 +190,7 @@ func (r *migration) run(ctx context.Context) (err error) {
 	case r.o.From != "" && r.o.From != from:
 		return fmt.Errorf("%w: the directory belongs to the engine %q, not to %q", ErrInvalid, from, r.o.From)
 	case m != nil && !switched && m.To != r.to:
-		return fmt.Errorf("%w: to the engine %q; complete that one with dynamo migrate %s %s, or give it up with dynamo migrate %s --abort",
+		return fmt.Errorf("%w: to the engine %q; complete that one with dynamo migrate %s %s, or abort it with dynamo migrate %s --abort",
 			ErrOther, m.To, shell.Word(r.dir.Path()), flags(m), shell.Word(r.dir.Path()))
 	}
 	if err := r.copyAndVerify(ctx); err != nil {
@@ -228,7 +228,7 @@ func Abort(o Options, drivers ...storage.Driver) (m storage.Migration, err error
 	}()
 	engine := hold.Identity().Engine
 	if hold.Migration() == nil {
-		return m, fmt.Errorf("%w: no migration of it is under way; its data is with the engine %q", ErrInvalid, engine)
+		return m, fmt.Errorf("%w: no migration is in progress; its data is with the engine %q", ErrInvalid, engine)
 	}
 	m = *hold.Migration()
 	if err := hold.End(); err != nil || engine == m.From {

@@ -523,16 +523,16 @@ func TestRefused(t *testing.T) {
 		says     string
 	}{
 		{n, n.dir, "lss", "lss", migrate.ErrInvalid, `from and to are both "lss"`},
-		{n, n.dir, "", "papyrus", migrate.ErrInvalid, `"papyrus" is not known; there are: lss, pebble, bolt`},
-		{n, n.dir, "papyrus", "lss", migrate.ErrInvalid, `"papyrus" is not known`},
-		{n, n.dir, "", "memory", migrate.ErrInvalid, "keeps nothing on a disk"},
-		{n, n.dir, "", "", migrate.ErrInvalid, "is not known"},
+		{n, n.dir, "", "papyrus", migrate.ErrInvalid, `"papyrus" is unknown; the engines are lss, pebble, bolt`},
+		{n, n.dir, "papyrus", "lss", migrate.ErrInvalid, `"papyrus" is unknown`},
+		{n, n.dir, "", "memory", migrate.ErrInvalid, "keeps nothing on disk"},
+		{n, n.dir, "", "", migrate.ErrInvalid, "is unknown"},
 		{n, n.dir, "pebble", "bolt", migrate.ErrInvalid, `belongs to the engine "lss", not to "pebble"`},
 		{n, n.dir, "", "bolt", storage.ErrForeign, "no migration has created"},
 		{n, "var/empty", "", "pebble", storage.ErrForeign, "no identity.json"},
 		{n, "var/none", "", "pebble", os.ErrNotExist, "no such data directory"},
 		{n, "var/data/identity.json", "", "pebble", storage.ErrForeign, "not a directory"},
-		{half, half.dir, "", "bolt", migrate.ErrOther, `complete that one with dynamo migrate var/data --to pebble, or give it up with dynamo migrate var/data --abort`},
+		{half, half.dir, "", "bolt", migrate.ErrOther, `complete that one with dynamo migrate var/data --to pebble, or abort it with dynamo migrate var/data --abort`},
 	} {
 		before := n.names(t)
 		_, err := migrate.Run(t.Context(), migrate.Options{Dir: test.dir, From: test.from, To: test.to, FS: test.node.fs}, test.node.drivers...)

@@ -14,7 +14,7 @@ const (
 )
 
 // ErrCut means that a file lacks its announced last line.
-var ErrCut = errors.New("the file is cut off, because it lacks the line '" + LastLine + "'; copy it again, or add this line if nothing else is missing")
+var ErrCut = errors.New("the file is truncated, because it lacks the line '" + LastLine + "'; copy it again, or add this line if nothing else is missing")
 
 // Enclose returns whole lines between FirstLine and LastLine.
 func Enclose(lines []byte) []byte {

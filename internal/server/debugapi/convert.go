@@ -65,7 +65,7 @@ func (v *Versions) set(key []byte) (version.Siblings, error) {
 	case (v.Value == nil) == (v.Clock == nil):
 		return version.Siblings{}, errors.New("the request must have either value, which is one version, or versions and clock")
 	case v.Value != nil && len(v.Versions) > 0:
-		return version.Siblings{}, errors.New("value and versions exclude each other")
+		return version.Siblings{}, errors.New("value and versions are mutually exclusive")
 	case v.Value != nil:
 		return v.Value.single(key)
 	}

@@ -217,7 +217,7 @@ func TestMalformedVersions(t *testing.T) {
 	}{
 		"nothing":            {Versions{}, "either value"},
 		"both":               {Versions{Value: &Version{}, Clock: clock}, "either value"},
-		"value and versions": {Versions{Value: &Version{}, Versions: []Version{{}}}, "exclude each other"},
+		"value and versions": {Versions{Value: &Version{}, Versions: []Version{{}}}, "are mutually exclusive"},
 		"no clock":           {Versions{Versions: []Version{{}}}, "either value"},
 		"no dot":             {Versions{Versions: []Version{{}}, Clock: clock}, "version 1 of 1: the dot is missing"},
 		"not covered":        {Versions{Versions: []Version{{Dot: &Dot{Actor: dot.Actor, Counter: 2}}}, Clock: clock}, "does not cover"},

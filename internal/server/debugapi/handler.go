@@ -230,7 +230,7 @@ func refused(why core.Refusal) answer {
 		return answer{status: http.StatusConflict, message: "this node has a version with the same dot and other bytes; " +
 			"nothing was stored; use another dot or none"}
 	case core.RefusedHintsFull:
-		return unavailable("the space for hints on this node is full (MaxHintBytes); nothing was stored")
+		return unavailable("the hint storage on this node is full (MaxHintBytes); nothing was stored")
 	case core.RefusedStorageFull:
 		return answer{status: http.StatusInsufficientStorage, message: "this node is full; nothing was stored"}
 	case core.RefusedOverloaded:

@@ -11,10 +11,10 @@ type Report struct {
 	Node      string `json:"node"`     // the node that was asked
 	Position  string `json:"position"` // of the key's hash on the ring, as 16 hexadecimal digits
 	Partition int    `json:"partition"`
-	// Layouts has the live layouts, the oldest first. There are two during a layout change.
+	// Layouts has the live layouts, oldest first. There are two during a layout change.
 	Layouts []Layout `json:"layouts"`
 	Phase   string   `json:"phase"`
-	// Equal is true if all owners in the layout for reads, in every datacentre, have answered and store the same,
+	// Equal is true if all owners in the layout for reads, in every datacentre, have answered and store the same data,
 	// apart from the data of values with a TTL. It should not stay false for longer than the anti-entropy interval.
 	Equal bool   `json:"equal"`
 	Nodes []Node `json:"nodes"` // in the order of the preference list, and then the owners in other datacentres
@@ -35,9 +35,9 @@ type Node struct {
 	Datacentre string `json:"datacentre,omitempty"`
 	// Role is owner, fallback, or during a layout change incoming or outgoing.
 	Role   string `json:"role"`
-	Status string `json:"status"`          // in the opinion of the node that was asked
+	Status string `json:"status"`          // as seen by the node that was asked
 	Error  string `json:"error,omitempty"` // why there is no answer
-	// Refilling means that it copies its partitions to an empty disk, so it may not have the key yet.
+	// Refilling means that it is copying its partitions to an empty disk, so it may not have the key yet.
 	Refilling bool `json:"refilling,omitzero"`
 	// Missing is the number of versions that other nodes have and this one has not seen. It counts only those that are
 	// listed.
@@ -100,7 +100,7 @@ type Sibling struct {
 	Tombstone  bool              `json:"tombstone"`
 	Expires    time.Time         `json:"expires,omitzero"`   // when the value expires; absent if it never does
 	SetsExpiry bool              `json:"sets_end,omitempty"` // a tombstone that only records when other versions expire
-	Expired    bool              `json:"ended,omitempty"`    // the value has expired, by the clock of the node
+	Expired    bool              `json:"ended,omitempty"`    // the value has expired, by the node's clock
 	Dropped    bool              `json:"dropped,omitempty"`  // the value has expired, and its data is removed
 	Bytes      int               `json:"bytes"`
 	WriteID    string            `json:"write_id,omitempty"`

@@ -31,7 +31,7 @@ func (a *arrival) reserve(ctx context.Context, size int64) error {
 		ctx, cancel := context.WithTimeout(ctx, silentFor)
 		defer cancel()
 		if err := a.of.Acquire(ctx, size); err != nil {
-			return status.Errorf(codes.ResourceExhausted, "the node has had no memory for a message of %d bytes: %v", size, err)
+			return status.Errorf(codes.ResourceExhausted, "the node had no memory for a message of %d bytes: %v", size, err)
 		}
 	}
 	a.held.Store(size)

@@ -63,7 +63,7 @@ func TestRefusedGuardedCalls(t *testing.T) {
 		"the kind of the condition": {Key: key, Condition: &dynamov1.Condition{Kind: 256}},
 		"has a version":             {Key: key, Condition: &dynamov1.Condition{Version: 5}},
 		"only allowed in a stream":  {Key: key, Condition: &dynamov1.Condition{ReturnPresent: true}},
-		"which is past":             {Key: key, Expires: 1},
+		"which is in the past":      {Key: key, Expires: 1},
 		"the value has more than":   {Key: key, Value: make([]byte, core.MaxGuardedBytes+1)},
 	} {
 		_, err := to.guarded.Put(t.Context(), m)

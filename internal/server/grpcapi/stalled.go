@@ -16,7 +16,7 @@ const progressBytes = 1 << 20
 func endIfStalled(raw rawStream) *time.Timer {
 	return time.AfterFunc(silentFor, func() {
 		// It fails only if the connection has ended.
-		_ = raw.WriteStatus(status.Newf(codes.DeadlineExceeded, "the request arrives too slowly; each MiB may take %v", silentFor))
+		_ = raw.WriteStatus(status.Newf(codes.DeadlineExceeded, "the request is arriving too slowly; each MiB may take %v", silentFor))
 	})
 }
 

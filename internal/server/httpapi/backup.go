@@ -153,7 +153,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 func transferPrefix(r *http.Request) (string, error) {
 	prefix, err := url.PathUnescape(r.Header.Get(backup.PrefixHeader))
 	if err != nil || len(r.Header.Values(backup.PrefixHeader)) > 1 {
-		return "", rules.Invalidf("the header %s must have one percent-encoded prefix", backup.PrefixHeader)
+		return "", rules.Invalidf("the %s header must have one percent-encoded prefix", backup.PrefixHeader)
 	}
 	return prefix, nil
 }
@@ -198,7 +198,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block
 	case backup.IsTooLarge(err):
 		return nil, tooLarge
 	case err != nil:
-		return nil, rules.Invalidf("the body is not a block of a backup: %v", err)
+		return nil, rules.Invalidf("the body is not a backup block: %v", err)
 	case in.Len() > 0:
 		return nil, rules.Invalidf("%d bytes follow the block in the body; send one block", in.Len())
 	}

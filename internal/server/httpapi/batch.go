@@ -62,7 +62,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	}
 	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, rules.Limits{MaxValueBytes: maxBatchBytes})
 	if refused, ok := errors.AsType[*rules.Refused](err); ok {
-		refused.Message = fmt.Sprintf("the batch has more than %d bytes; divide it", maxBatchBytes)
+		refused.Message = fmt.Sprintf("the batch has more than %d bytes; split it", maxBatchBytes)
 	}
 	if err == nil {
 		defer release()
@@ -90,7 +90,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 func refuseBatchHeaders(h http.Header) error {
 	for _, name := range [...]string{HeaderContext, HeaderSeen, HeaderIdempotencyKey} {
 		if h.Get(name) != "" {
-			return rules.Invalidf("the header %s does not apply to a batch; each of its requests has context, seen and idempotency_key", name)
+			return rules.Invalidf("the %s header does not apply to a batch; each of its requests has context, seen and idempotency_key", name)
 		}
 	}
 	return refuseConditions(h)

@@ -110,8 +110,8 @@ func TestBatchRefused(t *testing.T) {
 		{"", batchOf(put, `{"op":"get","key":"a","lates":true}`), `request 2: json: unknown field \"lates\"`},
 		{"", batchOf(put, `{"op":"put","key":"a","value":7}`), "value has a number in a wrong place"},
 		{"", batchOf(slices.Repeat([]string{put}, maxBatch+1)...), "more than 1000 requests"},
-		{"", batchOf(put) + strings.Repeat(" ", maxBatchBytes), "divide it"},
-		{"", `{"requests":` + put + `}`, "requests is no list"},
+		{"", batchOf(put) + strings.Repeat(" ", maxBatchBytes), "split it"},
+		{"", `{"requests":` + put + `}`, "requests is not a list"},
 		{"", "[" + put + "]", "it must be JSON such as"},
 		{"?overwrite", batchOf(put), "is unknown"},
 	} {

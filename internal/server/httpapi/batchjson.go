@@ -56,7 +56,7 @@ func (b *batchRequests) UnmarshalJSON(list []byte) error {
 	d := json.NewDecoder(bytes.NewReader(list))
 	d.DisallowUnknownFields()
 	if t, _ := d.Token(); t != json.Delim('[') {
-		return errors.New("requests is no list")
+		return errors.New("requests is not a list")
 	}
 	for d.More() {
 		if len(*b) == maxBatch {

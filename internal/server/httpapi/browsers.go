@@ -41,12 +41,12 @@ func (s *Server) admitBrowser(w http.ResponseWriter, r *http.Request) bool {
 	case slices.Contains(s.Origins, r.Header.Get("Origin")) && !strings.HasPrefix(r.URL.Path, peerPrefix+"/"):
 		return s.admitAllowedPage(w, r)
 	case isPreflight(r):
-		err = forbiddenf("pages of this origin may not make this request; the setting cors-origins names those that may use the API")
+		err = forbiddenf("pages of this origin may not make this request; the cors-origins setting lists those that may use the API")
 	case http.NewCrossOriginProtection().Check(r) != nil:
-		err = rules.Invalidf("web pages must not change anything at a node of another origin; the setting cors-origins names those that may change keys")
+		err = rules.Invalidf("web pages must not change anything at a node of another origin; the cors-origins setting lists those that may change keys")
 	case !s.mayUseHost(r, host):
 		err = forbiddenf("this node does not know the host name %.*q, so browsers may not use it; "+
-			"add it to the setting allowed-hosts, or use the IP address of the node", maxShownHost, host)
+			"add it to the allowed-hosts setting, or use the IP address of the node", maxShownHost, host)
 	default:
 		return true // the browser shows the answer only to a page of the node's own origin
 	}

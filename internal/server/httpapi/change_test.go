@@ -88,7 +88,7 @@ func TestChangesAreParsed(t *testing.T) {
 // Nothing is changed if a request is not understood completely.
 func TestInvalidChanges(t *testing.T) {
 	for target, want := range map[string]string{
-		"/v1/leave":                                                "no node is named",
+		"/v1/leave":                                                "no node is specified",
 		"/v1/leave?node=":                                          "the query parameter node is invalid: the node ID is empty",
 		"/v1/leave?node=n%201":                                     `has the character`,
 		"/v1/leave?node=n1&node=n2":                                "the query parameter node occurs 2 times; use it once",
@@ -96,10 +96,10 @@ func TestInvalidChanges(t *testing.T) {
 		"/v1/leave?node=%":                                         "the query is malformed",
 		"/v1/leave?node=n1&timeout=1h":                             "the timeout is 1h0m0s; it must be between 1ms and 1m0s",
 		"/v1/leave?node=n1&dry_run=perhaps":                        `dry_run is "perhaps"; it must be true or false`,
-		"/v1/remove?force=true":                                    "no node is named",
+		"/v1/remove?force=true":                                    "no node is specified",
 		"/v1/remove?node=n1&force=1&force=1":                       "the query parameter force occurs 2 times",
-		"/v1/replace?node=n1":                                      "no node is named that takes the place of n1",
-		"/v1/replace?with=n1":                                      "no node is named",
+		"/v1/replace?node=n1":                                      "no node is specified to replace n1",
+		"/v1/replace?with=n1":                                      "no node is specified",
 		"/v1/replace?node=n1&with=~":                               "the query parameter with is invalid",
 		"/v1/layout":                                               "replicas is 0; it must be between 1 and 16",
 		"/v1/layout?replicas=x":                                    `replicas is "x"; it must be a number between 1 and 16`,
@@ -107,7 +107,7 @@ func TestInvalidChanges(t *testing.T) {
 		"/v1/layout?replicas=3&r=0":                                `r is "0"; it must be a number between 1 and 16`,
 		"/v1/layout?replicas=3&w=4":                                "w is 4; it must be between 1 and 3, the number of replicas",
 		"/v1/layout/fallbacks":                                     `the query parameter limit is missing; it must be between 1 and 16, or all`,
-		"/v1/layout/fallbacks?limit=0":                             `the limit of fallbacks is "0"; it must be between 1 and 16, or all`,
+		"/v1/layout/fallbacks?limit=0":                             `the fallback limit is "0"; it must be between 1 and 16, or all`,
 		"/v1/layout/cancel?node=n1":                                `the query parameter "node" is unknown; it must be dry_run or timeout`,
 		"/v1/may-stop?node=n1&dry_run=true":                        `the query parameter "dry_run" is unknown; it must be node or timeout`,
 		"/v1/remove?" + strings.Repeat("node=n&", id.MaxMembers+1): "1025 nodes are named; at most 1024 are allowed",
@@ -142,7 +142,7 @@ func TestChangesThatFail(t *testing.T) {
 		{core.CodeNotReady, "", 503, `{"code":"not_ready","message":"the node is not ready`},
 		{core.CodeOverloaded, "16 other changes are waiting", 503, `{"code":"overloaded","message":"16 other changes are waiting"`},
 		{core.CodeStopped, "", 503, `{"code":"stopped","message":"the node is stopping"`},
-		{core.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still follow`},
+		{core.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still take effect`},
 	} {
 		o := &changer{reply: core.Reply{Result: core.Result{Code: test.code}, Detail: test.detail}}
 		for _, target := range []string{"/v1/leave?node=n1", "/v1/may-stop?node=n1"} {

@@ -58,7 +58,7 @@ func (s *Server) countRows(w http.ResponseWriter, r *http.Request) {
 func (s *Server) deleteRows(w http.ResponseWriter, r *http.Request) {
 	for _, name := range []string{HeaderContext, "If-Match", "If-None-Match"} {
 		if _, given := r.Header[name]; given { // the client expects that less is deleted
-			s.fail(w, r, refusal(core.OpDelete, rules.Invalidf("the header %s is not allowed for a collection; select rows with from, to and prefix", name)))
+			s.fail(w, r, refusal(core.OpDelete, rules.Invalidf("the %s header is not allowed for a collection; select rows with from, to and prefix", name)))
 			return
 		}
 	}

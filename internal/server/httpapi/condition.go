@@ -56,7 +56,7 @@ func parseCondition(h http.Header) (c condition, err error) {
 		return c, nil
 	}
 	if c.versions = parseETags(value); len(c.versions) == 0 || len(c.versions) > maxETags {
-		return c, rules.Invalidf(`%s is %.*q; it must be *, or up to %d versions as the header ETag has them, such as "42", "43"`,
+		return c, rules.Invalidf(`%s is %.*q; it must be *, or up to %d versions as the ETag header has them, such as "42", "43"`,
 			c.header, maxShownETag, value, maxETags)
 	}
 	return c, nil

@@ -70,7 +70,7 @@ func refusal(op core.Op, err error) failure {
 	case errors.Is(err, errBodies):
 		code = core.CodeOverloaded
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		message, closes = fmt.Sprintf("the body arrives too slowly: the first MiB may take %v from the start of the request, and each further MiB %v; "+
+		message, closes = fmt.Sprintf("the body is arriving too slowly: the first MiB may take %v from the start of the request, and each further MiB %v; "+
 			"send it without pauses, with the length that its header announces", headerTimeout+bodyTimeout, progressTimeout), true
 	default: // the connection failed before the end of the body
 		message, closes = fmt.Sprintf("the body could not be read: %v", err), true

@@ -70,7 +70,7 @@ func TestExpires(t *testing.T) {
 	}
 	for value, says := range map[string]string{
 		"": "RFC 3339", "tomorrow": "RFC 3339", "2030-01-31": "RFC 3339", "0001-01-01T00:00:00Z": "RFC 3339", "-62135596800": "RFC 3339",
-		"0": "is past", "-1": "is past", "1": "is past", "2020-01-31T10:00:00Z": "is past; the clock of this node shows 20",
+		"0": "is in the past", "-1": "is in the past", "1": "is in the past", "2020-01-31T10:00:00Z": "is in the past; the clock of this node shows 20",
 		"2999-01-31T10:00:00Z": "within 100 years", itoa(day.UnixMilli()): "within 100 years",
 	} {
 		if _, refused := expiryOf(t, "expires="+url.QueryEscape(value)); !strings.Contains(refused, says) {

@@ -206,11 +206,11 @@ func parseDatabase(name, value string) (uint8, error) {
 func refuseOrdinaryHeaders(h http.Header) error {
 	for _, name := range [...]string{HeaderContext, HeaderSeen, "If-Unmodified-Since"} {
 		if strings.Join(h[name], "") != "" {
-			return rules.Invalidf("the header %s does not apply to guarded keys; use %s with the ETag that you have read", name, headerIfMatch)
+			return rules.Invalidf("the %s header does not apply to guarded keys; use %s with the ETag that you have read", name, headerIfMatch)
 		}
 	}
 	if _, given := h[HeaderIdempotencyKey]; given {
-		return rules.Invalidf("the header %s does not apply to guarded keys; if the outcome of a write is unknown, read the key", HeaderIdempotencyKey)
+		return rules.Invalidf("the %s header does not apply to guarded keys; if the outcome of a write is unknown, read the key", HeaderIdempotencyKey)
 	}
 	return refuseRange(h)
 }

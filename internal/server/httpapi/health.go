@@ -17,15 +17,15 @@ import (
 type healthJSON struct {
 	Status   string `json:"status"` // serving; or waiting or stopping, which have the HTTP status 503
 	Node     string `json:"node"`
-	WaitsFor string `json:"waits_for,omitempty"` // why the node does not serve, such as a valid certificate
+	WaitsFor string `json:"waits_for,omitempty"` // why the node is not serving, such as a valid certificate
 	Room     string `json:"room,omitempty"`      // low or full, if little space is left; a full node passes writes to others
-	Isolated bool   `json:"isolated,omitempty"`  // the node reaches no other member
+	Isolated bool   `json:"isolated,omitempty"`  // the node cannot reach any other member
 	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
 	NotJoined string `json:"not_joined,omitempty"`
 	// Reachable is the number of other members that the node reaches. It is absent if the request has no peers parameter.
 	Reachable *int               `json:"reachable,omitempty"`
-	Reason    string             `json:"reason,omitempty"` // says in words that the node reaches too few members, is not filled, or which requests fail
-	Refill    *nodestatus.Refill `json:"refill,omitempty"` // absent unless the node copies its partitions to an empty disk
+	Reason    string             `json:"reason,omitempty"` // explains that the node reaches too few members, is not filled, or which requests fail
+	Refill    *nodestatus.Refill `json:"refill,omitempty"` // absent unless the node is copying its partitions to an empty disk
 }
 
 // health answers with 200 while the node serves. This includes an isolated node: if an

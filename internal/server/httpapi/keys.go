@@ -81,7 +81,7 @@ func (s *Server) parseConfirmDeletes(q *rules.KeysQuery, value string) (err erro
 		return nil
 	}
 	if q.Options.W, err = strconv.Atoi(value); err != nil {
-		return rules.Invalidf("the header %s is %q; it must be a number of nodes, or default", HeaderConfirmDeletes, value)
+		return rules.Invalidf("the %s header is %q; it must be a number of nodes, or default", HeaderConfirmDeletes, value)
 	}
 	return s.Limits.CheckReplicas(HeaderConfirmDeletes, q.Options.W)
 }

@@ -366,7 +366,7 @@ func TestFailures(t *testing.T) {
 		},
 		"set too large": {
 			"PUT", result(core.CodeSetTooLarge, core.NotWritten, 0, 0), 409,
-			`{"error":{"code":"set_too_large","message":"the siblings of the key are too large together, and each put without a context adds one; ` +
+			`{"error":{"code":"set_too_large","message":"the siblings of the key are too large in total, and each put without a context adds one; ` +
 				`to replace them, put with overwrite (HTTP: ?overwrite, Go: Overwrite()), or read the key and write the merged value ` +
 				`with the context of the read","outcome":"not_written","request_id":"r1"}}`, false,
 		},
@@ -395,12 +395,12 @@ func TestFailures(t *testing.T) {
 		},
 		"not known to all nodes": {
 			"PUT", result(core.CodeUnsupported, core.NotWritten, 0, 0), 501,
-			`{"error":{"code":"unsupported","message":"some members may run a release that does not know this operation; ` +
+			`{"error":{"code":"unsupported","message":"some members may run a release that does not support this operation; ` +
 				`upgrade all nodes, and start or remove those that are down","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"stale": {
 			"GET", result(core.CodeStale, core.NotWritten, 2, 2), 503,
-			`{"error":{"code":"stale","message":"the nodes that can be reached miss a write that this client has seen; ` +
+			`{"error":{"code":"stale","message":"the reachable nodes lack a write that this client has seen; ` +
 				`retry, or read without what it has seen","request_id":"r1"}}`, true,
 		},
 		"an unexpected code": {

@@ -88,7 +88,7 @@ func TestLayout(t *testing.T) {
 	}
 
 	own := askLayout(t, st, "/v1/layout?own=true")
-	if own.Nodes[2].Copying != 0 || len(own.WaitsFor) != 1 || own.WaitsFor[0].Why != "it copies its partitions" {
+	if own.Nodes[2].Copying != 0 || len(own.WaitsFor) != 1 || own.WaitsFor[0].Why != "it is copying its partitions" {
 		t.Errorf("without asking others: %+v", own)
 	}
 	st.Members[2].Status = core.Dead

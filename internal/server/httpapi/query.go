@@ -166,7 +166,7 @@ func parseTimeout(value string) (time.Duration, error) {
 func parseWindow(value string) (time.Duration, error) {
 	d, ok := contract.ParseTTL(strings.TrimSpace(value))
 	if !ok {
-		return 0, rules.Invalidf("the window is %q; it must be a time with a unit, such as 90s or 1h, above 0 and at most 100 years", value)
+		return 0, rules.Invalidf("the window is %q; it must be a duration with a unit, such as 90s or 1h, above 0 and at most 100 years", value)
 	}
 	return d, nil
 }
@@ -216,7 +216,7 @@ func parseHeaders(q *core.Request, h http.Header) error {
 		return err
 	}
 	if _, given := h[HeaderSeen]; given {
-		return rules.Invalidf("the header %s is only allowed for reads; use %s to say which versions the write replaces", HeaderSeen, HeaderContext)
+		return rules.Invalidf("the %s header is only allowed for reads; use %s to say which versions the write replaces", HeaderSeen, HeaderContext)
 	}
 	if err := refuseConditions(h); err != nil {
 		return err
@@ -249,7 +249,7 @@ func parseContextHeader(q *core.Request, h http.Header, name string) error {
 func refuseConditions(h http.Header) error {
 	for _, name := range [...]string{headerIfMatch, headerIfNoneMatch, "If-Unmodified-Since"} {
 		if _, given := h[name]; given {
-			return rules.Invalidf("the header %s is not supported, because writes are not serialized; "+
+			return rules.Invalidf("the %s header is not supported, because writes are not serialized; "+
 				"use %s to say which versions the write replaces, or a guarded key at %s{key}", name, HeaderContext, guardedPrefix)
 		}
 	}
@@ -259,7 +259,7 @@ func refuseConditions(h http.Header) error {
 // refuseRange refuses the write of a part of a value.
 func refuseRange(h http.Header) error {
 	if _, given := h["Content-Range"]; given {
-		return rules.Invalidf("the header Content-Range is not supported; a write must have the whole value")
+		return rules.Invalidf("the Content-Range header is not supported; a write must have the whole value")
 	}
 	return nil
 }
@@ -269,7 +269,7 @@ func refuseRange(h http.Header) error {
 func oneHeader(h http.Header, name string) (string, error) {
 	values := h[name]
 	if len(values) > 1 {
-		return "", rules.Invalidf("the header %s occurs %d times; send it once", name, len(values))
+		return "", rules.Invalidf("the %s header occurs %d times; send it once", name, len(values))
 	}
 	if len(values) == 0 {
 		return "", nil

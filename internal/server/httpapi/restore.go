@@ -94,7 +94,7 @@ func (s *Server) checkRestoredPrefix(r *http.Request, q restoreQuery, records []
 	}
 	err = s.accessTo(r, "")(r.Context())
 	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeForbidden {
-		refused.Message += "; versions from another cluster affect all guarded keys, so leave out the versions or the guarded keys"
+		refused.Message += "; versions from another cluster affect all guarded keys, so omit the versions or the guarded keys"
 	}
 	return err
 }

@@ -171,7 +171,7 @@ func (s *Server) parseRangeWith(r *http.Request, names []string) (q rules.RangeQ
 		return err
 	})
 	if err == nil && r.Header.Get(HeaderSeen) != "" {
-		err = rules.Invalidf("the header %s is only allowed for a single row; use quorum=strict to see all acknowledged rows", HeaderSeen)
+		err = rules.Invalidf("the %s header is only allowed for a single row; use quorum=strict to see all acknowledged rows", HeaderSeen)
 	}
 	q.Collection, q.Options, q.Timeout = collectionIn(r), p.options, p.timeout
 	return q, err

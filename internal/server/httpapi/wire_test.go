@@ -396,7 +396,7 @@ func TestSlowBody(t *testing.T) {
 				if err != nil {
 					t.Errorf("the connection ended with %v", err)
 				}
-				for _, want := range []string{"400 Bad Request", "Connection: close", "the body arrives too slowly: the first MiB may take 1m10s", `"outcome":"not_written"`} {
+				for _, want := range []string{"400 Bad Request", "Connection: close", "the body is arriving too slowly: the first MiB may take 1m10s", `"outcome":"not_written"`} {
 					if !strings.Contains(string(answer), want) {
 						t.Errorf("the response does not contain %q: %s", want, answer)
 					}

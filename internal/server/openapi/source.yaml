@@ -29,7 +29,7 @@ shared: # only for the aliases below
   - &changeErrors {<<: *clusterErrors, 409: Conflict}
   - &deleted {<<: *writeErrors, 204: {description: 'The key is deleted, or did not exist.', headers: *result}}
   - &deleteTyped
-    description: Deletes a key of any type. Without a context, it deletes all that the replicas store.
+    description: Deletes a key of any type. Without a context, it deletes everything that the replicas store.
     parameters: [*replace, *write]
     responses: *deleted
   - &changed
@@ -42,7 +42,7 @@ info:
   version: '1'
   summary: A replicated key-value store without a leader.
   description: |
-    Any node takes any request. Later releases add operations, JSON fields and error codes, so ignore those that you do not know.
+    Any node accepts any request. Later releases add operations, JSON fields and error codes, so ignore those that you do not know.
 
     - A node refuses a query parameter that it does not know, or that is repeated.
     - A request that deletes data or changes the cluster must have no body other than `{}` or `null`.
@@ -61,13 +61,13 @@ tags:
   - name: rows
     description: >
       Keys in a collection, which are read in the order of their sort keys and can be watched. A row that is a counter, set or map
-      uses their paths with the parameter `row`.
+      uses their paths with the `row` parameter.
   - name: counters
-    description: Integers of 64 bits. Concurrent additions all count.
+    description: 64-bit integers. Concurrent additions all count.
   - name: sets
     description: Sets of strings. A member that is added and removed at the same time stays.
   - name: maps
-    description: Maps of strings, in which each field merges by itself.
+    description: Maps of strings, in which each field merges independently.
   - name: ttl
     description: When a key of any type expires. With `db` the key is a guarded one, and the only other parameter is `timeout`.
   - name: guarded
@@ -75,11 +75,11 @@ tags:
   - name: monitoring
     description: What a node knows of itself, of the cluster and of a key.
   - name: cluster
-    description: Changes of the cluster. They need the right `admin` for all keys, and can be repeated.
+    description: Cluster changes. They need the `admin` right for all keys, and can be repeated.
   - name: backups
     description: The requests of `dynamo backup` and `dynamo restore`. Their bodies are the blocks of a backup file.
   - name: console
-    description: What the console asks beside the status. These paths exist unless the console is off.
+    description: What the console requests besides the status. These paths exist unless the console is off.
   - name: head
     description: Reads that return only the status and the headers.
 
@@ -90,7 +90,7 @@ paths:
       tags: [values]
       summary: Read a value
       description: >
-        Returns the value, or all siblings if writes were concurrent. To lose no change of another client, merge the siblings, and
+        Returns the value, or all siblings if writes were concurrent. To avoid losing other clients' changes, merge the siblings, and
         write the result with the context of this read.
       parameters: [latest, wait, waitTag, *read]
       responses: &got
@@ -124,7 +124,7 @@ paths:
       tags: [values]
       summary: List keys
       description: >
-        Returns a page of the values, counters, sets and maps, in no order. Repeat the request with the `cursor` of each page until
+        Returns a page of the values, counters, sets and maps, in no particular order. Repeat the request with the `cursor` of each page until
         one has none, even if a page is empty. Nodes read all keys to find a prefix, so the default `timeout` is `30s`.
       parameters: [*page, latest, r, quorum, timeout, Dynamo-Confirm-Deletes]
       responses: &keys
@@ -141,7 +141,7 @@ paths:
         Estimates the keys and bytes of each prefix from a sample, guarded keys and rows included. The default `timeout` is `10s`.
       parameters:
         - prefix
-        - {name: limit, in: query, description: 'The most prefixes and keys in the answer: 20 by default, and never more than 1,000.', schema: {type: integer, minimum: 1}}
+        - {name: limit, in: query, description: 'The maximum number of prefixes and keys in the answer: 20 by default, and never more than 1,000.', schema: {type: integer, minimum: 1}}
         - name: all
           in: query
           description: >
@@ -162,7 +162,7 @@ paths:
       tags: [rows]
       summary: List collections
       description: >
-        Returns a page of the collections that have a row, in no order. Repeat the request with the `cursor` of each page until
+        Returns a page of the collections that have a row, in no particular order. Repeat the request with the `cursor` of each page until
         one has none, even if a page is empty. The default `timeout` is `30s`.
       parameters: [prefix, limit, cursor, r, quorum, timeout, Dynamo-Confirm-Deletes]
       responses:
@@ -191,7 +191,7 @@ paths:
       summary: Delete the rows of a collection
       description: >
         Deletes for about a second. Until `done` is true, repeat the request with the `cursor` of the answer. Rows that are written
-        meanwhile may stay. It is safe to repeat after a failure. It needs the rights `read` and `write`.
+        meanwhile may stay. It is safe to repeat after a failure. It needs the `read` and `write` rights.
       parameters: [*sweep, w]
       responses:
         <<: *writeErrors
@@ -210,7 +210,7 @@ paths:
       requestBody: {description: At most 16 MiB., required: true, json: Batch}
       responses: &batched
         <<: *errors
-        200: {description: 'The results, also if requests have failed.', json: BatchResults}
+        200: {description: 'The results, even if requests have failed.', json: BatchResults}
         413: TooLarge
 
   /v1/rows/{collection}:
@@ -220,7 +220,7 @@ paths:
       tags: [rows]
       summary: Read a range of rows, or one row
       description: >
-        With `row` it is `getValue`, and has only the parameters of that. Without `row` it is `getRange`; in a generated client use
+        With `row` it is `getValue`, and has only that operation's parameters. Without `row` it is `getRange`; in a generated client use
         that operation, whose answer has the type of a page.
       parameters:
         - row
@@ -239,7 +239,7 @@ paths:
       operationId: putRow
       tags: [rows]
       summary: Write a row
-      description: Works like `putValue`. A collection needs no creation.
+      description: Works like `putValue`. Collections are created implicitly.
       parameters: [neededRow, *replace, *lifetime, *write]
       requestBody: {description: The value., content: *bytes}
       responses:
@@ -285,12 +285,12 @@ paths:
       summary: Watch a collection
       head: false
       description: >
-        Sends JSON lines without an end. Each is a `Row`, or else a `WatchLine`. First come `reset` and the present rows, then
+        Streams JSON lines indefinitely. Each is a `Row`, or else a `WatchLine`. First come `reset` and the existing rows, then
         `current`, and then each row that changes, is deleted or expires. After a failure, repeat the request at any node with the
         latest `cursor`, unless a `reset` has followed it. With a strict quorum, the first rows are those of a strict range.
       parameters:
         - prefix
-        - {name: cursor, in: query, description: That of an earlier line., schema: {type: string}}
+        - {name: cursor, in: query, description: The cursor of an earlier line., schema: {type: string}}
         - {name: progress, in: query, description: Also send the lines `listed` and `progress`., schema: {type: boolean}}
         - r
         - quorum
@@ -341,7 +341,7 @@ paths:
       operationId: changeSet
       tags: [sets]
       summary: Add and remove members
-      description: Makes 1 to 10,000 changes in one step, at most one for each member. A set can have 10,000 members of 2,048 bytes.
+      description: Makes 1 to 10,000 changes in one step, at most one per member. A set can have 10,000 members of 2,048 bytes.
       parameters: [*lifetime, *write]
       requestBody: {required: true, json: SetChange}
       responses: &updated
@@ -365,8 +365,8 @@ paths:
       tags: [maps]
       summary: Put, add to and remove fields
       description: >
-        Makes 1 to 10,000 changes in one step, at most one for each field. A map can have 10,000 fields. Of two concurrent puts of
-        a field the later one stays, and all additions count.
+        Makes 1 to 10,000 changes in one step, at most one per field. A map can have 10,000 fields. Of two concurrent puts of
+        a field the later one wins, and all additions count.
       parameters: [*lifetime, *write]
       requestBody: {required: true, json: MapChange}
       responses: *updated
@@ -399,7 +399,7 @@ paths:
     delete:
       operationId: removeTtl
       tags: [ttl]
-      summary: Let a key never expire
+      summary: Remove a key's TTL
       parameters: [*write]
       responses: *expirySet
 
@@ -462,11 +462,11 @@ paths:
     get:
       operationId: getHealth
       tags: [monitoring]
-      summary: Ask whether the node serves
+      summary: Check whether the node is serving
       description: For load balancers and readiness probes. It ignores unknown parameters.
       security: []
       parameters:
-        - {name: peers, in: query, description: The node must also reach so many other members., schema: {type: integer, minimum: 0, maximum: 1023}}
+        - {name: peers, in: query, description: The node must also reach this many other members., schema: {type: integer, minimum: 0, maximum: 1023}}
         - name: filled
           in: query
           description: The node must also have refilled its disk with ordinary and guarded keys, unless no filled node is alive.
@@ -476,20 +476,20 @@ paths:
           description: Reads and writes through the node must also work in all partitions, for ordinary keys or also for guarded ones.
           schema: {type: string, enum: [ordinary, all]}
       responses:
-        200: {description: 'The node serves, even if it is isolated.', json: Health}
+        200: {description: 'The node is serving, even if it is isolated.', json: Health}
         400: BadRequest
         403: Forbidden
-        503: {description: 'The node waits, stops, or lacks what the request asks for.', headers: [Retry-After], json: Health}
+        503: {description: 'The node is waiting, is stopping, or lacks what the request asks for.', headers: [Retry-After], json: Health}
 
   /live:
     get:
       operationId: getLiveness
       tags: [monitoring]
-      summary: Ask whether the process works
+      summary: Check whether the process is responsive
       description: For probes that restart the process. The answer does not depend on other nodes.
       security: []
       responses:
-        200: {description: The process works., json: Liveness}
+        200: {description: The process is responsive., json: Liveness}
         403: Forbidden
         503: {description: The process is stuck., json: Liveness}
 
@@ -498,7 +498,7 @@ paths:
       operationId: getMetrics
       tags: [monitoring]
       summary: Read the metrics
-      description: The path exists unless metrics are off. The header `Accept` chooses among the formats of Prometheus.
+      description: The path exists unless metrics are off. The `Accept` header selects the Prometheus format.
       responses:
         <<: *errors
         200:
@@ -533,10 +533,10 @@ paths:
       tags: [monitoring]
       summary: Show where a key is stored
       description: >
-        Returns what the owners and up to 16 fallbacks store, without values. It needs the right `admin` for the key. A node
+        Returns what the owners and up to 16 fallbacks store, without values. It needs the `admin` right for the key. A node
         explains four keys at a time.
       parameters:
-        - {name: db, in: query, description: Explains the guarded key in this database. It excludes `own`., schema: *database}
+        - {name: db, in: query, description: Explains the guarded key in this database. It cannot be combined with `own`., schema: *database}
         - row
         - own
         - timeout
@@ -592,12 +592,12 @@ paths:
     post:
       operationId: setFallbacks
       tags: [cluster]
-      summary: Limit the fallbacks of each partition
+      summary: Limit the fallbacks per partition
       parameters:
         - name: limit
           in: query
           required: true
-          description: The fallbacks of each partition in this node's datacentre, from 1 to 16; or `all`.
+          description: The fallbacks per partition in this node's datacentre, from 1 to 16; or `all`.
           schema: {type: string, pattern: '^(all|\+?0*([1-9]|1[0-6]))$', examples: ['3']}
         - *change
       responses: *changed
@@ -606,7 +606,7 @@ paths:
     post:
       operationId: cancelChange
       tags: [cluster]
-      summary: Cancel the present change
+      summary: Cancel the current change
       parameters: [*change]
       responses: *changed
 
@@ -614,7 +614,7 @@ paths:
     post:
       operationId: acceptLoss
       tags: [cluster]
-      summary: Go on with what is left after too many disks were lost
+      summary: Continue with the remaining data after losing too many disks
       description: It concerns guarded keys, and the loss of all voters. Acknowledged writes may be lost, so it needs `force`.
       parameters: [force, *change]
       responses: *changed
@@ -623,8 +623,8 @@ paths:
     post:
       operationId: leaveCluster
       tags: [cluster]
-      summary: Let a node or a datacentre give its data to the others
-      description: Needs either `node` or `datacentre`. The field `drain` of the status shows the progress of a datacentre.
+      summary: Decommission a node or a datacentre
+      description: Needs either `node` or `datacentre`. The `drain` field of the status shows the progress of a datacentre.
       parameters:
         - {name: node, in: query, description: The ID of the node., schema: *nodeId}
         - {name: datacentre, in: query, description: The datacentre of the node that gets the request. It refuses clients from then on., schema: {type: string}}
@@ -689,7 +689,7 @@ paths:
       operationId: backUpPartition
       tags: [backups]
       summary: Read the keys of a partition
-      description: The answer may end early; then continue with `after`. It needs the right `read` for all keys, or for the prefix.
+      description: The answer may end early; then continue with `after`. It needs the `read` right for all keys, or for the prefix.
       head: false
       responses: &blocks
         <<: *clusterErrors
@@ -699,7 +699,7 @@ paths:
       operationId: backUpDifferences
       tags: [backups]
       summary: Read the keys of a partition that have changed
-      description: Like `backUpPartition`, but returns only what differs from the posted keys. It needs the right `read` for all keys.
+      description: Like `backUpPartition`, but returns only what differs from the posted keys. It needs the `read` right for all keys.
       requestBody: {description: A block of keys and their digests., required: true, content: *bytes}
       responses: *blocks
 
@@ -708,7 +708,7 @@ paths:
       operationId: restoreKeys
       tags: [backups]
       summary: Write the keys of a block
-      description: It needs the rights `read` and `write` for the prefix. Without one, with `above`, or with higher versions than the cluster's, it needs them for all keys.
+      description: It needs the `read` and `write` rights for the prefix. Without one, with `above`, or with higher versions than the cluster's, it needs them for all keys.
       parameters:
         - *transferPrefix
         - {name: replace, in: query, description: Also writes keys that have values., allowEmptyValue: true, schema: {type: boolean}}
@@ -728,7 +728,7 @@ paths:
         Asks all members that are not dead. They get `timeout` to answer, by default `2s`. The answer names only the keys that the
         user may read.
       parameters:
-        - {name: limit, in: query, description: The most rows of each table., schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
+        - {name: limit, in: query, description: The maximum number of rows per table., schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
         - timeout
       responses:
         <<: *errors
@@ -804,17 +804,17 @@ components:
       in: query
       description: >
         How long the nodes have to agree, from `1ms` to `60s`, by default `10s`. Then the answer is `quorum`. The change may still
-        follow, so repeat the request.
+        take effect, so repeat the request.
       schema: {$ref: '#/components/schemas/Duration'}
     overwrite:
       in: query
-      description: Replaces all that the replicas store, so that the last write wins. It excludes `Dynamo-Context`. Alone it means `true`.
+      description: Replaces everything that the replicas store, so that the last write wins. It cannot be combined with `Dynamo-Context`. Alone it means `true`.
       allowEmptyValue: true
       schema: {type: boolean}
     context:
       in: query
       description: >
-        With `false`, the answer has no header `Dynamo-Context`, which grows with the age of a set or map. Guarded keys have no
+        With `false`, the answer has no `Dynamo-Context` header, which grows with the age of a set or map. Guarded keys have no
         context, and do not take this parameter.
       allowEmptyValue: true
       schema: {type: boolean}
@@ -826,13 +826,13 @@ components:
     ttl:
       in: query
       description: >
-        The time to live, such as `90s`, `12h` or `7d`, of at most 100 years. It excludes `expires`. A change of a counter, set or
+        The time to live, such as `90s`, `12h` or `7d`, of at most 100 years. It cannot be combined with `expires`. A change to a counter, set or
         map sets it for the whole key in the same step, and keeps the expiry without these two.
       schema: {$ref: '#/components/schemas/Duration'}
     window:
       in: query
       description: >
-        For rate limits: the time to live of a counter that has none yet. It excludes `ttl` and `expires`. The increment goes to
+        For rate limits: the time to live of a counter that has none yet. It cannot be combined with `ttl` and `expires`. The increment goes to
         the key's first live owner, so concurrent ones get different numbers within one healthy datacentre.
       schema: {$ref: '#/components/schemas/Duration'}
     expires:
@@ -842,16 +842,16 @@ components:
     prefix: {in: query, description: Lists only the keys that begin with these bytes., schema: {type: string, examples: [user/]}}
     limit:
       in: query
-      description: The most keys of the page. A page never has more than 32,768 keys and 2 MiB.
+      description: The maximum number of keys per page. A page never has more than 32,768 keys and 2 MiB.
       schema: {type: integer, minimum: 1, examples: [100]}
-    cursor: {in: query, description: 'The cursor of the previous page. It is valid for ever, at any node.', schema: {type: string}}
+    cursor: {in: query, description: 'The cursor of the previous page. It stays valid indefinitely, on any node.', schema: {type: string}}
     values: {in: query, description: Adds the content of each key., allowEmptyValue: true, schema: {type: boolean}}
     db: {in: query, description: 'The database of guarded keys, by default 1.', schema: *database}
     own: {in: query, description: Asks no other node., schema: {type: boolean}}
     node: {in: query, required: true, description: The ID of the node., schema: *nodeId}
     force:
       in: query
-      description: Goes on although acknowledged writes may be lost, or although half of the nodes or more are lost.
+      description: Proceeds even if acknowledged writes may be lost, or if half of the nodes or more are lost.
       allowEmptyValue: true
       schema: {type: boolean}
     dry_run: {in: query, description: 'Changes nothing, and answers as if it had.', allowEmptyValue: true, schema: {type: boolean}}
@@ -879,7 +879,7 @@ components:
       in: header
       description: >
         The request succeeds only if the key has one of up to 100 versions, such as `"42"` or `"42", "43"`; with `*`, if it
-        exists. It excludes `If-None-Match`.
+        exists. It cannot be combined with `If-None-Match`.
       schema: {type: string, minLength: 1}
     If-None-Match:
       in: header
@@ -887,12 +887,12 @@ components:
       schema: {type: string, minLength: 1}
     Dynamo-Request-Id:
       in: header
-      description: Names the request in logs. The node makes up an ID unless this has 1 to 64 letters, digits and `._-`.
+      description: Names the request in logs. The node generates an ID unless this has 1 to 64 letters, digits and `._-`.
       schema: {type: string}
     traceparent: {in: header, description: 'The trace that the request belongs to, as in W3C Trace Context.', schema: {type: string}}
 
   headers:
-    Dynamo-Context: {description: 'Covers what the request has read or written, also for a deleted key.', schema: {$ref: '#/components/schemas/Context'}}
+    Dynamo-Context: {description: 'Covers what the request has read or written, even for a deleted key.', schema: {$ref: '#/components/schemas/Context'}}
     Dynamo-Acknowledged: {description: How many replicas have answered., schema: {type: integer}}
     Dynamo-Required: {description: How many replicas had to answer. It is above `Dynamo-Acknowledged` with a reduced quorum., schema: {type: integer}}
     Dynamo-Quorum:
@@ -900,7 +900,7 @@ components:
       schema: {type: string, examples: [replicas=2; fallbacks=0; required=2]}
     Dynamo-Timestamp: {description: When the value was written. It decides nothing., schema: &time {type: string, format: date-time}}
     Dynamo-Expires: {description: When it expires; absent if it never does., schema: *time}
-    Dynamo-Request-Id: {description: The ID of the request in the logs of the node., schema: {type: string}}
+    Dynamo-Request-Id: {description: The request ID in the node's logs., schema: {type: string}}
     Dynamo-Backup-Partial: {description: Present if fewer than R filled owners were read., schema: {type: boolean}}
     ETag: {description: 'The version of a guarded key, in quotes. With `wait`, another key has an opaque tag.', schema: {type: string, pattern: '^".+"$', examples: ['"8796093022209"']}}
     Retry-After: {description: Seconds to wait before the next attempt., schema: {type: integer}}
@@ -962,15 +962,15 @@ components:
         code:
           description: What programs compare. Later releases may add codes.
           anyOf: [{$ref: '#/components/schemas/ErrorCode'}, {type: string}]
-        message: {description: 'The cause and what to do, for people.'}
+        message: {description: 'A human-readable cause and remedy.'}
         acknowledged: {description: With `quorum` and `timeout`; how many replicas have answered.}
         required: {description: With `quorum` and `timeout`; how many replicas had to answer.}
         outcome:
           description: >
             Only for writes. After `not_written` no node has stored the write, and none will. After `unknown` it may still take effect.
           enum: [not_written, unknown]
-        version: {description: 'With `condition_failed`; the present version of the guarded key, or `"0"` if it does not exist.'}
-        request_id: {description: The ID of the request in the logs of the node.}
+        version: {description: 'With `condition_failed`; the current version of the guarded key, or `"0"` if it does not exist.'}
+        request_id: {description: The request ID in the node's logs.}
     ErrorCode: # The codes of package contract are added.
       description: The cause of an error. Each response describes its codes.
       type: string
@@ -1028,16 +1028,16 @@ components:
       properties:
         op: {enum: [get, put, delete]}
         value: {description: A put needs this or `value_base64`.}
-        context: {description: 'For a write, as the header `Dynamo-Context`.'}
-        seen: {description: 'For a get, as the header `Dynamo-Seen`.'}
+        context: {description: 'For a write, as the `Dynamo-Context` header.'}
+        seen: {description: 'For a get, as the `Dynamo-Seen` header.'}
     BatchResults:
       go: httpapi.batchResultsJSON
       examples: [{results: [{values: [{value: text, timestamp: '2026-11-27T01:47:30.269505014Z'}], context: ATLG13}]}]
 
-    Counter: {go: httpapi.counterJSON, description: The number of a counter., examples: [{value: 42}]}
+    Counter: {go: httpapi.counterJSON, description: The value of a counter., examples: [{value: 42}]}
     CounterChange:
       go: httpapi.counterChangeJSON
-      description: A change of a counter.
+      description: A change to a counter.
       required: [add]
       additionalProperties: false
       properties: {add: {description: The number to add; a negative one subtracts.}}
@@ -1053,7 +1053,7 @@ components:
     MapFields: {go: httpapi.mapFieldsJSON, examples: [{fields: {name: Ada, visits: '1'}}]}
     MapChange:
       go: httpapi.mapChangeJSON
-      description: The changes of the fields of a map.
+      description: The changes to the fields of a map.
       required: []
       additionalProperties: false
       minProperties: 1

@@ -29,12 +29,12 @@ func connectionCommands() []command {
 	return []command{
 		{"ping", -1, quick | queues, 0, 0, 0, ping, "PONG, or the argument"},
 		{"echo", 2, quick | queues, 0, 0, 0, echo, "the argument"},
-		{"auth", -2, open, 0, 0, 0, auth, "says who the client is: AUTH [user] secret"},
+		{"auth", -2, open, 0, 0, 0, auth, "authenticates the client: AUTH [user] secret"},
 		{"hello", -1, open, 0, 0, 0, hello, "chooses RESP2 or RESP3; with AUTH and SETNAME"},
 		{"select", 2, queues, 0, 0, 0, selectDB, "chooses ordinary keys with 0, and guarded keys with 1 to 15"},
 		{"client", -2, 0, 0, 0, 0, client, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH"},
-		{"reset", 1, open, 0, 0, 0, reset, "makes the connection like a new one"},
-		{"quit", -1, open, 0, 0, 0, quit, "ends the connection"},
+		{"reset", 1, open, 0, 0, 0, reset, "resets the connection"},
+		{"quit", -1, open, 0, 0, 0, quit, "closes the connection"},
 		{"acl", -2, 0, 0, 0, 0, acl, "only WHOAMI"},
 	}
 }
@@ -250,7 +250,7 @@ func isName(text string) bool {
 
 func acl(c *call, args [][]byte) {
 	if !syntax.Is(args[1], "whoami") {
-		c.fail("ERR only ACL WHOAMI is supported: the file of users has the users and their rights")
+		c.fail("ERR only ACL WHOAMI is supported: the users file defines the users and their rights")
 		return
 	}
 	c.session.mu.Lock()

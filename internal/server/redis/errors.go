@@ -55,7 +55,7 @@ func failureOfJob(op core.Op, r *batch.Result) string {
 	}
 	line := "ERR timeout: the command and the earlier ones for its key have taken too long"
 	if r.Delay == batch.OtherWrites {
-		line = "ERR timeout: other writes of the key have come first until the time was over; send the commands for a busy key to one node"
+		line = "ERR timeout: other writes to the key took precedence until the deadline; send the commands for a hot key to one node"
 	}
 	if op.IsWrite() && r.Outcome == core.Unknown {
 		return line + "; the outcome is unknown: " + ifUnknown

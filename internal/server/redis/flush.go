@@ -24,11 +24,11 @@ const (
 	flushTries = 4
 	flushPause = 250 * time.Millisecond
 
-	useFlushable = "keep the cache in one of the databases 2 to 15, or delete the keys that SCAN finds"
+	useFlushable = "keep the cache in a database from 2 to 15, or delete the keys that SCAN finds"
 )
 
 func flushCommand() command {
-	return command{"flushdb", -1, lists | writes, 0, 0, 0, flushDB, "deletes all keys one by one, in the databases 2 to 15"}
+	return command{"flushdb", -1, lists | writes, 0, 0, 0, flushDB, "deletes all keys one by one, in databases 2 to 15"}
 }
 
 func canFlush(database uint8) bool { return database > core.DefaultDatabase }

@@ -25,11 +25,11 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"rename":        "moves a value to another key in one step",
 		"renamenx":      "RENAME unless the new key exists",
 		"append":        "adds to the end of a value",
-		"setrange":      "replaces a part of a value",
+		"setrange":      "replaces part of a value",
 		"incrbyfloat":   "adds a fraction to a number",
 		"hincrbyfloat":  "adds a fraction to the number in a field",
-		"spop":          "removes members of a set at random",
-		"srandmember":   "members of a set at random",
+		"spop":          "removes random members from a set",
+		"srandmember":   "random members of a set",
 		"guard.version": "the value of a key and its version, which is a fencing token",
 	}
 	for _, writer := range syntax.Writers() {

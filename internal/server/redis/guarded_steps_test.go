@@ -50,7 +50,7 @@ func TestTimeoutNamesOtherWrites(t *testing.T) {
 			time.Sleep(b.server.Limits.Timeout / 4)
 			b.answerGuarded(core.OpGuardedWrite, "a", core.CodeConditionFailed)
 		}
-		b.wantReply("-ERR timeout: other writes of the key have come first")
+		b.wantReply("-ERR timeout: other writes to the key took precedence")
 	})
 }
 

@@ -16,11 +16,11 @@ import (
 
 func infoCommands() []command {
 	return []command{
-		{"info", -1, 0, 0, 0, 0, info, "facts about the node, for tools that expect them"},
+		{"info", -1, 0, 0, 0, 0, info, "information about the node, for tools that expect it"},
 		{"config", -2, 0, 0, 0, 0, config, "only GET"},
 		{"command", -1, 0, 0, 0, 0, describeCommands, "COUNT, LIST, INFO, DOCS and GETKEYS"},
 		{"role", 1, 0, 0, 0, 0, role, "master, because every node accepts writes"},
-		{"time", 1, queues, 0, 0, 0, tell, "the time of the node"},
+		{"time", 1, queues, 0, 0, 0, tell, "the node's time"},
 		{"cluster", -2, 0, 0, 0, 0, cluster, "not supported: any node serves any key"},
 		{"readonly", 1, quick, 0, 0, 0, ignore, "OK, because any node serves reads"},
 		{"readwrite", 1, quick, 0, 0, 0, ignore, "OK, because any node serves writes"},

@@ -94,7 +94,7 @@ func TestListenOnABusyPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Start(); err == nil || !strings.Contains(err.Error(), "the address for clients of Redis: "+addr+" is in use") {
+	if err := n.Start(); err == nil || !strings.Contains(err.Error(), "the address for Redis clients: "+addr+" is in use") {
 		t.Errorf("a second node on the port: %v", err)
 	}
 	if err := first.Stop(); err != nil {

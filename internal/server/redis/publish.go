@@ -95,7 +95,7 @@ func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) strin
 		return refusalOf(err)
 	}
 	if sentinel.IsChannel(string(m.Channel)) {
-		return "ERR only the nodes publish on " + string(m.Channel) + ", because clients of Sentinel follow its messages; use another channel"
+		return "ERR only the nodes publish on " + string(m.Channel) + ", because Sentinel clients follow its messages; use another channel"
 	}
 	if len(m.Data) > pubsub.PartBytes && t.server.Peers.Agreed() < core.FormatLines {
 		return errNoParts
@@ -107,7 +107,7 @@ func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) strin
 		return line
 	}
 	if !hasSpace || !e.call.tryReserve(int64(totalBytes-e.reserved)) {
-		return fmt.Sprintf("TRYAGAIN too many messages wait; a node publishes at most %d MiB a second", pubsub.BytesPerSecond>>20)
+		return fmt.Sprintf("TRYAGAIN too many messages are waiting; a node publishes at most %d MiB per second", pubsub.BytesPerSecond>>20)
 	}
 	e.call.observed.published.Add(int64(totalBytes - e.reserved))
 	e.reserved = totalBytes

@@ -12,9 +12,9 @@ import (
 const (
 	useGuarded   = "use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded"
 	noWatch      = "two nodes could change the key at the same time without noticing it"
-	orLocal      = "; for sessions and rate limits, see the setting --redis-conditions"
-	noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; " + useGuarded + orLocal
-	noConsensus  = "two nodes could execute it at the same time, so it would be no lock"
+	orLocal      = "; for sessions and rate limits, see the --redis-conditions setting"
+	noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would not work as a lock; " + useGuarded + orLocal
+	noConsensus  = "two nodes could execute it at the same time, so it would not work as a lock"
 	noChange     = "it reads and writes in two steps, and would lose concurrent writes"
 	noScripts    = "database 0 runs no scripts, because two nodes could run them at the same time"
 	notYet       = "this type of value is not supported; keep the data in strings"
@@ -50,8 +50,8 @@ func refusedCommands() []command {
 		{"the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds", "flushall"},
 		{"database 0 has the ordinary keys of all interfaces; " + useFlushable, "flushdb"},
 		{"keys cannot change their database; write the new key, and then delete the old one", "swapdb move"},
-		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf asking shutdown"},
-		{"use dynamo top to find busy keys and slow requests, and dynamo keys --sizes to find large keys", "monitor latency object"},
+		{"use the dynamo command to inspect and change the cluster", "replicaof slaveof failover psync sync replconf asking shutdown"},
+		{"use dynamo top to find hot keys and slow requests, and dynamo keys --sizes to find large keys", "monitor latency object"},
 		{"this database does not offer it", "sort sort_ro lcs debug module waitaof lolwut"},
 	} {
 		all = append(all, refuseAll(group.why, group.names)...)

@@ -14,7 +14,7 @@ import (
 func scriptCommands() []command {
 	const reading = reads | queues | countsKeys
 	return []command{
-		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a script of Lua on the keys that it declares"},
+		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a Lua script on the keys that it declares"},
 		{"eval_ro", -3, reading, 0, 0, 0, eval(loadScript), "EVAL for a script that only reads"},
 		{"evalsha", -3, reading | writes, 0, 0, 0, eval(findScript), "EVAL for a script that this node knows"},
 		{"evalsha_ro", -3, reading, 0, 0, 0, eval(findScript), "EVALSHA for a script that only reads"},

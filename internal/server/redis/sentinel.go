@@ -26,7 +26,7 @@ const errNoSuchMaster = "ERR No such master with that name; use " + sentinel.Def
 
 func sentinelCommands() []command {
 	return []command{
-		{"sentinel", -2, 0, 0, 0, 0, askSentinel, "names a node that serves: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES"},
+		{"sentinel", -2, 0, 0, 0, 0, askSentinel, "names a serving node: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES"},
 	}
 }
 
@@ -66,7 +66,7 @@ func (c *call) answerAboutName(d *sentinel.Directory, question, name string) {
 	case question == "get-master-addr-by-name":
 		c.reply = func(_ *call, w *writer) { w.reply(onekey.Reply{Kind: onekey.KindNullArray}) }
 	case len(d.Masters) == 0:
-		c.fail("IDONTKNOW this node knows no node that serves; ask another one")
+		c.fail("IDONTKNOW this node knows of no serving node; ask another one")
 	case !found:
 		c.fail(errNoSuchMaster)
 	case question == "master":

@@ -13,7 +13,7 @@ func sortedSetCommands() map[string]string {
 		"zremrangebylex":   "removes the members between two names",
 		"zcard":            "the number of members of a sorted set",
 		"zscore":           "the score of a member",
-		"zmscore":          "the scores of some members",
+		"zmscore":          "the scores of the given members",
 		"zrank":            "the rank of a member, from the lowest score",
 		"zrevrank":         "the rank of a member, from the highest score",
 		"zcount":           "the number of members between two scores",
@@ -24,7 +24,7 @@ func sortedSetCommands() map[string]string {
 		"zrevrangebyscore": "ZRANGE with BYSCORE and REV",
 		"zrangebylex":      "ZRANGE with BYLEX",
 		"zrevrangebylex":   "ZRANGE with BYLEX and REV",
-		"zrandmember":      "members of a sorted set at random",
+		"zrandmember":      "random members of a sorted set",
 		"zscan":            "all members of a sorted set in one reply; with MATCH",
 	}
 }

@@ -29,8 +29,8 @@ const (
 func channelCommands() []command {
 	return []command{
 		{"publish", 3, barrier | queues, 0, 0, 0, publish, "sends a message to the subscribers at all nodes, and counts those at this node"},
-		{"subscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Channel), "receives the messages of some channels"},
-		{"psubscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Pattern), "receives the messages of the channels that match some patterns"},
+		{"subscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Channel), "receives the messages of the given channels"},
+		{"psubscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Pattern), "receives the messages of the channels that match the given patterns"},
 		{"unsubscribe", -1, 0, 0, 0, 0, unsubscribe(pubsub.Channel), "ends SUBSCRIBE"},
 		{"punsubscribe", -1, 0, 0, 0, 0, unsubscribe(pubsub.Pattern), "ends PSUBSCRIBE"},
 	}

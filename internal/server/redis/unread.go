@@ -15,7 +15,7 @@ import (
 // wait for ever, so the pipeline ends with an error.
 
 // errUnread ends such a pipeline. The connection must end too: later commands may depend on a SELECT or MULTI that was dropped.
-var errUnread = errors.New("too many replies wait for this connection, so it is closed; this command and the later ones were not executed; " +
+var errUnread = errors.New("too many replies are waiting for this connection, so it is closed; this command and the later ones were not executed; " +
 	"send shorter pipelines, or read replies while sending")
 
 // admit waits until there is space for another command. An error ends the connection.

@@ -11,7 +11,7 @@ import (
 )
 
 func waitCommands() []command {
-	return []command{{"wait", 3, barrier, 0, 0, 0, wait, "the number of further copies that the writes of the connection have"}}
+	return []command{{"wait", 3, barrier, 0, 0, 0, wait, "the number of additional copies of the connection's writes"}}
 }
 
 // written has what WAIT knows about the writes of a connection. A write is on W nodes when it is answered.

@@ -22,7 +22,7 @@ func CheckChange(c *core.Change) error {
 			return Invalidf("name either nodes or a datacentre, not both")
 		}
 		if len(c.Nodes) == 0 && c.Datacentre == "" {
-			return Invalidf("no node is named; say which one is meant")
+			return Invalidf("no node is specified; name one")
 		}
 	case core.SetReplicas:
 		if len(c.Copies) > 0 {
@@ -41,12 +41,12 @@ func CheckChange(c *core.Change) error {
 		}
 	case core.SetFallbacks:
 		if c.Fallbacks < 0 || c.Fallbacks > ring.MaxFallbacks {
-			return Invalidf("the limit of fallbacks is %d; it must be between 1 and %d, or all", c.Fallbacks, ring.MaxFallbacks)
+			return Invalidf("the fallback limit is %d; it must be between 1 and %d, or all", c.Fallbacks, ring.MaxFallbacks)
 		}
 	case core.CancelChange, core.AcceptLoss:
 	}
 	if c.Kind == core.ReplaceNode && c.Replacement == "" {
-		return Invalidf("no node is named that takes the place of %s", c.Nodes[0])
+		return Invalidf("no node is specified to replace %s", c.Nodes[0])
 	}
 	if len(c.Nodes) > id.MaxMembers {
 		return Invalidf("%d nodes are named; at most %d are allowed", len(c.Nodes), id.MaxMembers)
@@ -76,7 +76,7 @@ func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
 		name = strings.TrimSpace(name)
 		n, err := strconv.Atoi(strings.TrimSpace(number))
 		if !ok || name == "" || err != nil || n < 1 || n > ring.MaxReplicas {
-			return nil, Invalidf("%q is no number of copies in a datacentre; write for example eu=3,us=3, with numbers between 1 and %d", part, ring.MaxReplicas)
+			return nil, Invalidf("%q is not a replica count for a datacentre; write, for example, eu=3,us=3, with numbers between 1 and %d", part, ring.MaxReplicas)
 		}
 		if slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == name }) {
 			return nil, Invalidf("datacentre %s is named twice", name)
@@ -93,7 +93,7 @@ func ParseFallbacks(text string) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > ring.MaxFallbacks {
-		return 0, Invalidf("the limit of fallbacks is %q; it must be between 1 and %d, or all", text, ring.MaxFallbacks)
+		return 0, Invalidf("the fallback limit is %q; it must be between 1 and %d, or all", text, ring.MaxFallbacks)
 	}
 	return n, nil
 }
@@ -104,7 +104,7 @@ func ExplainChange(r *core.Reply) string {
 		return r.Detail
 	}
 	if r.Result.Code == core.CodeTimeout {
-		return "the nodes have not agreed in time; the change may still follow, so repeat the request"
+		return "the nodes have not agreed in time; the change may still take effect, so repeat the request"
 	}
 	return r.Result.Code.Info().Message
 }

@@ -46,7 +46,7 @@ func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
 	case core.CodeTimeout:
 		message = "a majority of the owners has not answered in time{outcome}"
 		if r.Contended {
-			message = "the request has waited for transactions or other writes of the key until its time was over{outcome}"
+			message = "the request timed out waiting for transactions or other writes to the key{outcome}"
 		}
 	case core.CodeQuorum:
 		message = core.CodeNoMajority.Info().Message

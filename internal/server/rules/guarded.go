@@ -18,7 +18,7 @@ func DatabaseOf(n uint64) (uint8, error) {
 }
 
 func invalidDatabase(n any) error {
-	return Invalidf("the database is %d; guarded keys are in the databases 1 to %d", n, core.MaxDatabase)
+	return Invalidf("the database is %d; guarded keys are in databases 1 to %d", n, core.MaxDatabase)
 }
 
 // IfVersion returns a write whose condition is that the key has a version. A key that does not exist has the version 0.

@@ -14,7 +14,7 @@ func SetHit(q *core.Request, amount int64, window time.Duration) error {
 		return Invalidf("the window is %v; it must be above 0 and at most 100 years", window)
 	}
 	if q.Options.Expires != 0 {
-		return Invalidf("a window excludes ttl and expires, which set the expiry each time anew")
+		return Invalidf("a window cannot be combined with ttl or expires, which reset the expiry on every write")
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	case len(q.Prefix) > id.MaxKeyBytes:
 		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
 	case q.Collections && len(q.Prefix) > id.MaxCollectionBytes:
-		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; the name of a collection has at most %d", len(q.Prefix), id.MaxCollectionBytes)
+		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a collection name has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
 		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
 	case q.Database > core.MaxDatabase:

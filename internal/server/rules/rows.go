@@ -92,7 +92,7 @@ func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
 	case q.Options.Quorum == core.QuorumEach && !q.Options.ForWrite: // then it is that of the deletes
 		return rows, Invalidf("a range cannot have a quorum in each datacentre; use strict")
 	case len(q.To) > 0 && string(q.From) > string(q.To):
-		return rows, Invalidf("from is %.40q, which is above to; from is the lowest sort key, also in reverse order", q.From)
+		return rows, Invalidf("from is %.40q, which is above to; from is the lowest sort key, even in reverse order", q.From)
 	case q.Cursor == "":
 		return rows, nil
 	}

@@ -67,12 +67,12 @@ func (w *waiters) check(c *WaitingClient) error {
 	var why string
 	switch {
 	case w.stats.Watches+w.stats.Reads >= MaxWatchers:
-		why = fmt.Sprintf("the node has its limit of %d watches and waiting reads; use another node", MaxWatchers)
+		why = fmt.Sprintf("the node has reached its limit of %d watches and waiting reads; use another node", MaxWatchers)
 	case needsConn && len(w.conns) >= w.mostConns:
-		why = fmt.Sprintf("watches and waiting reads have their limit of %d connections; "+
-			"use another node, or raise max-connections and the limit of open files", w.mostConns)
+		why = fmt.Sprintf("watches and waiting reads have reached their limit of %d connections; "+
+			"use another node, or raise max-connections and the open file limit", w.mostConns)
 	case c.MostOnConn > 0 && onConn >= c.MostOnConn:
-		why = fmt.Sprintf("the connection has its limit of %d calls that watch or wait; use another connection, or the method Stream", c.MostOnConn)
+		why = fmt.Sprintf("the connection has reached its limit of %d calls that watch or wait; use another connection, or the method Stream", c.MostOnConn)
 	default:
 		return nil
 	}

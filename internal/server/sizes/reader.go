@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-const fallbackWarning = "keys may be missing, because other nodes have answered in place of owners that are down or refill"
+const fallbackWarning = "keys may be missing, because other nodes have answered in place of owners that are down or refilling"
 
 // Query says which keys to measure. The caller has checked it.
 type Query struct {

@@ -21,11 +21,11 @@ type Report struct {
 	Exact     bool     `json:"exact"`              // every key was counted; otherwise keys and bytes are estimates
 	ShareRead float64  `json:"share_read"`         // the share of the keys that the figures are based on, from 0 to 1
 	Total     Usage    `json:"total"`              // all keys and rows that exist
-	Prefixes  []Prefix `json:"prefixes"`           // those with the most bytes, the largest first
+	Prefixes  []Prefix `json:"prefixes"`           // those with the most bytes, largest first
 	Other     Usage    `json:"other"`              // the part of Total that is not in Prefixes
 	Deleted   Usage    `json:"deleted"`            // ordinary keys and rows that are deleted or expired, but still stored; not in Total
-	Largest   []Key    `json:"largest"`            // the largest keys and rows that were seen, the largest first
-	Warnings  []string `json:"warnings,omitempty"` // what could not be read, for people
+	Largest   []Key    `json:"largest"`            // the largest keys and rows that were seen, largest first
+	Warnings  []string `json:"warnings,omitempty"` // what could not be read, as human-readable text
 	Cursor    string   `json:"cursor,omitempty"`   // with all=true: asks for the next page; absent in the last one
 }
 

@@ -215,7 +215,7 @@ func (s *sampler) addTo(sum *Sum) {
 	if len(s.samples) == partitions {
 		return
 	}
-	reason := "the sample has reached its limit of time or size"
+	reason := "the sample has reached its time or size limit"
 	if failure := s.failure.Load(); failure != nil {
 		reason = fmt.Sprintf("requests have failed (%v)", failure.Code)
 	}

@@ -29,7 +29,7 @@ type Client struct {
 	Interface string `json:"interface"`         // http, grpc, frames, redis, library, backup or restore
 	Address   string `json:"address,omitempty"` // its host; in a slow request with the port
 	User      string `json:"user,omitempty"`
-	Name      string `json:"name,omitempty"` // from CLIENT SETNAME of Redis, or the first word of an HTTP client's user agent
+	Name      string `json:"name,omitempty"` // from Redis' CLIENT SETNAME, or the first word of an HTTP client's user agent
 }
 
 // HideFrom leaves only the interface of a client that belongs to another user. Servers call it for users without the right admin,

@@ -18,7 +18,7 @@ type Report struct {
 	ClientsByRequests []BusyClient `json:"clients_by_requests"`
 	ClientsByBytes    []BusyClient `json:"clients_by_bytes"`
 	ClientsByCPU      []BusyClient `json:"clients_by_cpu"`
-	// Slow has requests that took 10 ms or more: those of the last minute, the slowest first, and then older ones, the latest first.
+	// Slow has requests that took 10 ms or more: those of the last minute, slowest first, and then older ones, latest first.
 	Slow []SlowRequest `json:"slow"`
 }
 
@@ -109,14 +109,14 @@ type SlowRequest struct {
 	Time      time.Time `json:"time"` // of its end
 	Age       float64   `json:"age_seconds"`
 	Took      float64   `json:"took_ms"`
-	Operation string    `json:"operation"` // as in the metrics, or a command of Redis in capitals
+	Operation string    `json:"operation"` // as in the metrics, or an upper-case Redis command
 	Key
 	Size   uint64 `json:"size_bytes"` // of the value, set, map or page that it has worked on
 	Client Client `json:"client"`
-	Error  string `json:"error,omitempty"` // the code of its failure
+	Error  string `json:"error,omitempty"` // its error code
 	// Cause is where most of the time went: queue, cpu, disk, peer, held_key or unknown.
 	Cause string `json:"cause"`
 	Peer  string `json:"peer,omitempty"` // the node that it has waited for, with the cause peer
-	// WaitedFor is the cause as a text for people, such as "the disk of n2".
+	// WaitedFor is the cause as human-readable text, such as "the disk of n2".
 	WaitedFor string `json:"waited_for"`
 }

@@ -30,7 +30,7 @@ const sharedMemory = "/dev/shm"
 // the value log is not verified.
 func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	if !o.Own {
-		return errors.New("badger: only the file system of the operating system is supported")
+		return errors.New("badger: only the operating system's file system is supported")
 	}
 	c := &checker{dir: dir, x: x, log: &badgerLogger{log: slog.New(slog.DiscardHandler)}}
 	if _, err := checkStart(dir, math.MaxInt64, x.Note); err != nil {
@@ -43,7 +43,7 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 		return fmt.Errorf("badger: %w", err)
 	}
 	if c.hasLog {
-		return errors.New("badger: the node had no clean shutdown, so its log must be recovered first; start the node, stop it, and check again")
+		return errors.New("badger: the node did not shut down cleanly, so its log must be recovered first; start the node, stop it, and check again")
 	}
 	links, err := c.linkFiles()
 	if err != nil {

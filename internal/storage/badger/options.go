@@ -74,7 +74,7 @@ func Driver() storage.Driver {
 		Need:     diskNeed,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			if o.FS != vfs.OS() {
-				return nil, errors.New("badger: only the file system of the operating system is supported; use another engine on this one")
+				return nil, errors.New("badger: only the operating system's file system is supported; use another engine on this one")
 			}
 			if err := checkSpace(o.FS, filepath.Dir(dir), 0); err != nil {
 				return nil, fmt.Errorf("badger: %w", err)

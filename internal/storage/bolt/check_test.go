@@ -182,8 +182,8 @@ func TestFormats(t *testing.T) {
 		bucket, says string
 		want         error
 	}{
-		{"data", "format 1, without checksums, and this program knows 2 only; move the data", storage.ErrForeign},
-		{"data3", "format 3, and this program knows 2; use the newer program", storage.ErrForeign},
+		{"data", "format 1, without checksums, and this program supports 2 only; move the data", storage.ErrForeign},
+		{"data3", "format 3, and this program supports 2; use the newer program", storage.ErrForeign},
 		{"papers", `it has no bucket "data2"`, storage.ErrDamaged},
 	} {
 		dir := filepath.Join(t.TempDir(), "bolt")

@@ -42,10 +42,10 @@ func bucketError(names [][]byte) error {
 		found, err := strconv.Atoi(string(number))
 		switch {
 		case ok && len(number) == 0:
-			return fmt.Errorf("%w: its bolt store has format 1, without checksums, and this program knows %d only; move the data to another engine with the program that wrote it (dynamo migrate), and back with this one",
+			return fmt.Errorf("%w: its bolt store has format 1, without checksums, and this program supports %d only; move the data to another engine with the program that wrote it (dynamo migrate), and back with this one",
 				storage.ErrForeign, format)
 		case ok && err == nil && found > format:
-			return fmt.Errorf("%w: its bolt store has format %d, and this program knows %d; use the newer program that wrote it",
+			return fmt.Errorf("%w: its bolt store has format %d, and this program supports %d; use the newer program that wrote it",
 				storage.ErrForeign, found, format)
 		}
 	}

@@ -41,7 +41,7 @@ func Driver() storage.Driver {
 		Need:     growBytes,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			if o.FS != vfs.OS() {
-				return nil, errors.New("bolt: only the file system of the operating system is supported; use another engine on this one")
+				return nil, errors.New("bolt: only the operating system's file system is supported; use another engine on this one")
 			}
 			return Open(Options{Options: o, Folder: dir, Create: create})
 		},

@@ -108,7 +108,7 @@ func decodeKeyringFile(b []byte) (f keyringFile, err error) {
 		return f, fmt.Errorf("%w: its %s is not JSON: %w", storage.ErrDamaged, keyringName, err)
 	}
 	if f.Format > keyringFormat {
-		return f, fmt.Errorf("%w: its %s has format %d, and this program knows up to %d; use the newer program that wrote it",
+		return f, fmt.Errorf("%w: its %s has format %d, and this program supports up to %d; use the newer program that wrote it",
 			storage.ErrForeign, keyringName, f.Format, keyringFormat)
 	}
 	if f.Format < 1 || len(f.Sealed) < sealOverhead {

@@ -125,7 +125,7 @@ func (s *specimen) tryDamaged(t *testing.T, files faultfs.Image, name string, in
 	faults, checkErr := s.faults(o)
 	got, err := s.start(o)
 	// After a kill, the doctor checks only as much of badger as a start does.
-	needsRecovery := strings.Contains(fmt.Sprint(checkErr), "no clean shutdown")
+	needsRecovery := strings.Contains(fmt.Sprint(checkErr), "did not shut down cleanly")
 	missed := len(faults) == 0 && checkErr == nil || needsRecovery && got == refuses
 	switch {
 	case got == hasAll, got == wrong:

@@ -128,7 +128,7 @@ func TestRefused(t *testing.T) {
 		if err := os.WriteFile(path, []byte(newer), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		checkRefused(t, o, storage.ErrForeign, "format 4, and this program knows up to 3; use the newer program")
+		checkRefused(t, o, storage.ErrForeign, "format 4, and this program supports up to 3; use the newer program")
 		if err := os.WriteFile(path, identity, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -266,7 +266,7 @@ func TestReadOnlyDisk(t *testing.T) {
 func TestUnsupportedFileSystem(t *testing.T) {
 	for _, engine := range []string{"bolt", "badger"} {
 		o := storage.Options{Engine: engine, Dir: "data", Node: "n1", FS: faultfs.NewDisk().FS()}
-		if e, _, err := engines.Open(o); err == nil || !strings.Contains(err.Error(), "only the file system of the operating system is supported") {
+		if e, _, err := engines.Open(o); err == nil || !strings.Contains(err.Error(), "only the operating system's file system is supported") {
 			t.Errorf("%s: %v, %v, want an error that names the supported file system", engine, e, err)
 		}
 	}

@@ -140,7 +140,7 @@ var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 func parseLine(line string) (k Key, err error) {
 	fields := strings.Fields(line)
 	if len(fields) > 2 {
-		return k, fmt.Errorf("there are %d words; allowed are a key, or a name, a space and a key", len(fields))
+		return k, fmt.Errorf("there are %d words; expected a key, or a name, a space and a key", len(fields))
 	}
 	if len(fields) == 2 {
 		if k.Name = fields[0]; !names.MatchString(k.Name) {
@@ -159,7 +159,7 @@ func parseLine(line string) (k Key, err error) {
 func decodeKey(text string) ([]byte, error) {
 	b, err := hex.DecodeString(text)
 	if errors.Is(err, hex.ErrLength) { // 43 digits would also be a key in base64
-		return nil, fmt.Errorf("the key has %d hexadecimal digits instead of %d, so it may be cut off; %s", len(text), 2*KeyBytes, advice)
+		return nil, fmt.Errorf("the key has %d hexadecimal digits instead of %d, so it may be truncated; %s", len(text), 2*KeyBytes, advice)
 	}
 	if err != nil {
 		standard := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "="))

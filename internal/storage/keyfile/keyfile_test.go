@@ -80,7 +80,7 @@ func TestRefused(t *testing.T) {
 		{"a password", "correct horse", "neither in hexadecimal digits nor in base64"},
 		{"a password of 32 characters", "Correct-Horse-Battery-Staple.123", "neither in hexadecimal digits nor in base64"},
 		{"zeros", strings.Repeat("\x00", 32), "all bytes of the key are equal"},
-		{"a binary key with a line end", string(secret(3)) + "\n", "it has 33 bytes and is no text; a binary key has exactly 32"},
+		{"a binary key with a line ending", string(secret(3)) + "\n", "it has 33 bytes and is not text; a binary key has exactly 32"},
 		{"UTF-16 without a mark", string(utf16Text(digits, binary.LittleEndian)[2:]), "UTF-16 without a byte order mark"},
 		{"too large", strings.Repeat("#\n", maxBytes), "more than 65536 bytes"},
 		{"three words", "a " + digits + " b", "there are 3 words"},

@@ -19,7 +19,7 @@ func decodeText(b []byte) (string, error) {
 		return "", errors.New("it has NUL bytes, maybe because it is UTF-16 without a byte order mark; save it as UTF-8")
 	}
 	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
-		return "", fmt.Errorf("it has %d bytes and is no text; a binary key has exactly %d, without a line end", len(b), KeyBytes)
+		return "", fmt.Errorf("it has %d bytes and is not text; a binary key has exactly %d, without a line ending", len(b), KeyBytes)
 	}
 	return string(b), nil
 }

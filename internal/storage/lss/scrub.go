@@ -358,7 +358,7 @@ func (r *scrubReader) waitForAdmission(n int) bool {
 	return !r.closing
 }
 
-var errClosing = errors.New("the engine closes")
+var errClosing = errors.New("the engine is closing")
 
 // bytes returns n bytes at offset off. They are valid until the next call.
 func (r *scrubReader) bytes(off, n uint32) ([]byte, error) {

@@ -101,8 +101,8 @@ func (o *Options) discardFrom(e *Engine, tables []string) error {
 	ctx := context.Background()
 	damaged, err := o.confirmDamage(ctx, e.db, tables)
 	if err != nil {
-		return o.leaveDamage(e, tables, fmt.Errorf("nothing is discarded, because the error may pass: %w; "+
-			"if it stays, replace the disk, or use dynamo salvage if no other node has the data", err))
+		return o.leaveDamage(e, tables, fmt.Errorf("nothing is discarded, because the error may be transient: %w; "+
+			"if it persists, replace the disk, or use dynamo salvage if no other node has the data", err))
 	}
 	if len(damaged) == 0 {
 		return nil
@@ -132,7 +132,7 @@ func (o *Options) leaveDamage(e *Engine, tables []string, reason error) error {
 		return cmp.Or(e.failed(), reason)
 	}
 	o.damage.staying, o.damage.refusal = tables, reason
-	o.Logger.Error("the damage stays, and the node will stop when it reads it", "reason", reason)
+	o.Logger.Error("the damage remains, and the node will stop when it reads it", "reason", reason)
 	return nil
 }
 

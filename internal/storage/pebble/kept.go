@@ -74,7 +74,7 @@ func (k keptTables) load() (all []*excerpt, err error) {
 	for _, name := range slices.Backward(names) {
 		x := &excerpt{o: k.o, folder: k.path(keptFolder, name)}
 		if err := k.readIndex(x); err != nil {
-			return nil, fmt.Errorf("cannot read %s in %s: %w; if the error stays, move the folder %s away, which gives up its data",
+			return nil, fmt.Errorf("cannot read %s in %s: %w; if the error persists, move the folder %s away, which gives up its data",
 				keptIndex, x.folder, err, k.path(keptFolder))
 		}
 		all = append(all, x)

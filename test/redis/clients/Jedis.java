@@ -52,7 +52,7 @@ class Jedis {
                 db.set("lock", "mine", SetParams.setParams().nx());
                 throw new AssertionError("a condition was accepted");
             } catch (JedisDataException e) {
-                check(true, e.getMessage().contains("it would be no lock"));
+                check(true, e.getMessage().contains("it would not work as a lock"));
             }
         }
     }

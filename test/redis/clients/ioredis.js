@@ -34,7 +34,7 @@ async function main() {
   assert.deepEqual(found.sort(), ["user:1", "user:2", "user:3"]);
 
   // A condition would be no lock here. The error says why.
-  await assert.rejects(db.set("lock", "mine", "NX"), /it would be no lock/);
+  await assert.rejects(db.set("lock", "mine", "NX"), /it would not work as a lock/);
 
   await db.quit();
 }

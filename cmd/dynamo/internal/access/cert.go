@@ -45,13 +45,13 @@ type certificate struct {
 func newCert() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Make the certificates of a cluster",
-		Long: `Make the certificates that a cluster needs for TLS: first an authority, then one
-certificate for each node and client. All are files in one folder. For a new
-cluster, 'dynamo cert cluster' makes them all at once.
+		Short: "Create certificates for a cluster",
+		Long: `Create the certificates that a cluster needs for TLS: first a certificate
+authority (CA), then one certificate for each node and client. All are files in
+one folder. For a new cluster, 'dynamo cert cluster' creates them all at once.
 
-You can also use another authority. docs/security.md says what its certificates
-must have.`,
+You can also use another CA. docs/security.md lists the requirements for its
+certificates.`,
 		Example: `  dynamo cert cluster 10.0.0.1 10.0.0.2 10.0.0.3
   dynamo cert authority
   dynamo cert node n1 10.0.0.1
@@ -67,7 +67,7 @@ must have.`,
 func (c *certificate) register(cmd *cobra.Command, days int) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&c.dir, "dir", certFolder, "folder for the files of all certificates")
+	f.StringVar(&c.dir, "dir", certFolder, "folder for all certificate files")
 	f.IntVar(&c.days, "days", days, "days until the certificate expires")
 	f.BoolVar(&c.overwrite, "overwrite", false, "replace the certificate and its key if they exist")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -80,10 +80,10 @@ func newCertAuthority() *cobra.Command {
 	var c certificate
 	cmd := &cobra.Command{
 		Use:   "authority",
-		Short: "Make an authority, which certifies nodes and clients",
-		Long: `Make an authority, which certifies nodes and clients: its certificate, ca.pem,
+		Short: "Create a certificate authority for nodes and clients",
+		Long: `Create a certificate authority for nodes and clients: its certificate, ca.pem,
 and its private key, ca-key.pem. Nodes and clients trust whoever has the key, so
-keep it secret. Only the commands that make certificates need it.`,
+keep it secret. Only the commands that create certificates need it.`,
 		Example: `  dynamo cert authority
   dynamo cert authority --dir /secure/certs --days 1000`,
 		Args: cli.Arguments(0, 0),
@@ -94,7 +94,7 @@ keep it secret. Only the commands that make certificates need it.`,
 		if err != nil {
 			return err
 		}
-		return c.save(cmd, made, authorityName, "the authority", "Make a certificate for each node, with the host of its address:\n  dynamo cert node n1 10.0.0.1"+c.folderFlag())
+		return c.save(cmd, made, authorityName, "the authority", "Create a certificate for each node, with its host name or IP address:\n  dynamo cert node n1 10.0.0.1"+c.folderFlag())
 	}
 	return cmd
 }
@@ -105,14 +105,14 @@ func newCertNode() *cobra.Command {
 	const maxHosts = 100
 	cmd := &cobra.Command{
 		Use:   "node ID [HOST...]",
-		Short: "Make the certificate of a node",
-		Long: `Make the certificate of the node with this ID: ID.pem, and its private key
-ID-key.pem. Name all hosts at which other nodes and clients reach the node, as
+		Short: "Create a certificate for a node",
+		Long: `Create a certificate for the node with this ID: ID.pem, and its private key
+ID-key.pem. List all hosts at which other nodes and clients reach the node, as
 names or IP addresses, without ports. Without a host, the certificate is for a
 node that only this machine reaches.
 
 To renew a certificate, repeat the command with --overwrite, and replace the
-files of the node. It reads them again without a restart.`,
+node's files. It reloads them without a restart.`,
 		Example: `  dynamo cert node n1 10.0.0.1 n1.example.com
   dynamo cert node n1 10.0.0.1 n1.example.com --overwrite`,
 		Args: cli.Arguments(1, 1+maxHosts),
@@ -141,7 +141,7 @@ files of the node. It reads them again without a restart.`,
 // nodeAdvice returns the next step for the certificate of a node, before that is saved.
 func (c *certificate) nodeAdvice(node, host string) string {
 	if _, err := os.Lstat(c.file(node + ".pem")); err == nil {
-		return "If the node has its own copies of both files, replace them. It reads them again without a restart."
+		return "If the node has its own copies of both files, replace them. It reloads them without a restart."
 	}
 	others := c.listenAddrs(node)
 	join, more := " --join "+shell.Word(strings.Join(others, ",")), ""
@@ -185,9 +185,9 @@ func newCertClient() *cobra.Command {
 	var c certificate
 	cmd := &cobra.Command{
 		Use:   "client NAME",
-		Short: "Make the certificate of a client",
-		Long: `Make the certificate of a client: NAME.pem, and its private key, NAME-key.pem.
-The name says who the client is. It has 1 to 64 characters of A-Z a-z 0-9 . _ -`,
+		Short: "Create a client certificate",
+		Long: `Create a client certificate: NAME.pem, and its private key, NAME-key.pem. The
+name identifies the client. It has 1 to 64 characters of A-Z a-z 0-9 . _ -`,
 		Example: `  dynamo cert client alice
   dynamo cert client billing --days 90`,
 		Args: cli.Arguments(1, 1),
@@ -205,7 +205,7 @@ The name says who the client is. It has 1 to 64 characters of A-Z a-z 0-9 . _ -`
 		}
 		return c.save(cmd, made, args[0], "the client "+args[0],
 			"Give the client both files and "+c.path(authorityName+".pem")+":\n  dynamo status --addr 10.0.0.1:7171 "+c.tlsFlags(args[0])+
-				"\n'dynamo profile save' with the same flags makes them the default of all commands.")
+				"\n'dynamo profile save' with the same flags makes them the default for all commands.")
 	}
 	return cmd
 }
@@ -224,7 +224,7 @@ func (c *certificate) issue(cmd *cobra.Command, name string, by func(*certs.Auth
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &cli.Error{
 			Code: cli.ExitUsage, Err: fmt.Errorf("the folder %s has no authority: %w", c.dir, err),
-			Hint: "Make one with 'dynamo cert authority', or name the folder that has one with --dir.",
+			Hint: "Create one with 'dynamo cert authority', or name the folder that has one with --dir.",
 		}
 	}
 	if err != nil {

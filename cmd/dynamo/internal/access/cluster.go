@@ -50,14 +50,14 @@ func newCertCluster() *cobra.Command {
 	var c newCluster
 	cmd := &cobra.Command{
 		Use:   "cluster [[ID=]HOST[:PORT]...]",
-		Short: "Make the certificates and settings of a new cluster",
-		Long: `Make everything that a new cluster with TLS needs: an authority, unless the
+		Short: "Create certificates and settings for a new cluster",
+		Long: `Create everything that a new cluster with TLS needs: an authority, unless the
 folder has one; for each node its certificate, and its settings in ID.yaml; and
 the certificate of the client ops.
 
-Name the address of each node. The IDs are n1, n2 and so on, and the port is
-7171, unless you name others. Without addresses, the cluster has three nodes on
-this machine, at the ports 7171 to 7173.`,
+Give the address of each node. The IDs are n1, n2 and so on, and the port is
+7171, unless you specify others. Without addresses, the cluster has three nodes
+on this machine, on ports 7171 to 7173.`,
 		Example: `  dynamo cert cluster --save-profile
   dynamo cert cluster 10.0.0.1 10.0.0.2 10.0.0.3
   dynamo cert cluster db1=db1.example.com:7000 db2=db2.example.com:7000`,
@@ -65,7 +65,7 @@ this machine, at the ports 7171 to 7173.`,
 	}
 	c.register(cmd, defaultDays)
 	cmd.Flags().Lookup("overwrite").Usage = "replace files that exist, except those of the authority"
-	cmd.Flags().BoolVar(&c.saveProfile, "save-profile", false, "also make the nodes and the client ops the default of your commands; see 'dynamo profile --help'")
+	cmd.Flags().BoolVar(&c.saveProfile, "save-profile", false, "also make the nodes and the client ops the default for your commands; see 'dynamo profile --help'")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) == 0 {
 			args = []string{"127.0.0.1:7171", "127.0.0.1:7172", "127.0.0.1:7173"}
@@ -233,17 +233,17 @@ func (c *newCluster) summary(until time.Time, profile string) string {
 	if slices.ContainsFunc(c.nodes, func(n newNode) bool { return !slices.Contains(loopbackHosts(), n.host) }) {
 		b.Linef("Copy %s.pem and the three files of each node into the folder %s on its machine.", authorityName, shell.Word(c.dir))
 	}
-	b.Linef("Start the nodes. They serve a few seconds after the last one has started:")
+	b.Linef("Start the nodes. They are ready a few seconds after the last one has started:")
 	for _, n := range c.nodes {
 		b.Linef("  dynamo serve --config %s", c.path(string(n.id)+".yaml"))
 	}
 	if c.overwrite {
-		b.Linef("Nodes that run read their new certificates without a restart.")
+		b.Linef("Running nodes load their new certificates without a restart.")
 	}
 	if profile != "" {
 		b.Linef("\nYour commands use this cluster, until 'dynamo profile remove' removes %s:\n  dynamo status", shell.Word(profile))
 	} else {
-		b.Linef("\nAsk the cluster with these flags, or save them with 'dynamo profile save':\n  dynamo status --addr %s %s",
+		b.Linef("\nConnect to the cluster with these flags, or save them with 'dynamo profile save':\n  dynamo status --addr %s %s",
 			shell.Word(strings.Join(c.addrs(), ",")), c.tlsFlags(operatorName))
 	}
 	b.Linef("docs/console.md says how a browser gets the certificates for the console.")

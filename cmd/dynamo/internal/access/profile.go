@@ -17,7 +17,7 @@ func newProfile() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "profile",
-		Short: "Show or save the default addresses and files of commands",
+		Short: "Show or save the default addresses and files for commands",
 		Long: `Show the profile: your defaults for --addr, --tls-ca, --tls-cert, --tls-key and
 --credentials-file. With it, commands such as 'dynamo status' need no flags.
 Nodes do not read it, and it exists only after you have saved it.
@@ -86,9 +86,9 @@ func newProfileSave() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save",
 		Short: "Save addresses and files as the profile",
-		Long: `Check that the files can be used, and save these flags as the profile. They are
-then the default of all commands that you run, also in scripts. The profile
-has the paths of the files, so leave them where they are.`,
+		Long: `Check that the files can be used, and save these flags as the profile. They
+become the default for all commands that you run, even in scripts. The profile
+stores only paths, so leave the files where they are.`,
 		Example: `  dynamo profile save --addr 10.0.0.1:7171 --tls-ca certs/ca.pem \
     --tls-cert certs/alice.pem --tls-key certs/alice-key.pem`,
 		Args: cli.Arguments(0, 0),
@@ -143,7 +143,7 @@ func newProfileRemove() *cobra.Command {
 			case err != nil:
 				return cli.Exit(cli.ExitNotDone, err)
 			}
-			return cli.Printf(cmd, "The profile %s is removed.\n", shell.Word(path))
+			return cli.Printf(cmd, "The profile %s was removed.\n", shell.Word(path))
 		},
 	}
 }

@@ -20,9 +20,9 @@ type userFile struct{ path string }
 func newUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "user",
-		Short: "Edit the file of users",
+		Short: "Edit the users file",
 		Long: `Edit the file that says who may use a cluster (dynamo serve --users). Copy the
-file to all nodes. They read it again when it changes.
+file to all nodes. They reload it when it changes.
 
 Each line has a name, the hash of the secret and the rights:
 
@@ -30,11 +30,11 @@ Each line has a name, the hash of the secret and the rights:
   write   put and delete keys; a restore needs read and write for its keys
   admin   explain keys; changing the cluster needs admin for all keys
 
-A right is for all keys, or for those with prefixes, as in read=cart/,user/.
+A right covers all keys, or those with certain prefixes, as in read=cart/,user/.
 Write spaces, commas and % in a prefix as %20, %2C and %25. To limit a right to
 databases, list them after @, as in write@2 or read@0,4-6=cart/. Database 0 has
 the ordinary keys and the rows. Every user may see the status, the metrics and
-the addresses of the nodes.`,
+the node addresses.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
   dynamo get cart/17 --credentials-file ann.secret`,
 	}
@@ -45,9 +45,9 @@ the addresses of the nodes.`,
 // register adds the flag and its check.
 func (f *userFile) register(cmd *cobra.Command) {
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&f.path, "users", os.Getenv(cli.EnvPrefix+"USERS"), "file of users; DYNAMO_USERS sets the default (required)")
+	cmd.Flags().StringVar(&f.path, "users", os.Getenv(cli.EnvPrefix+"USERS"), "users file; DYNAMO_USERS sets the default (required)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		return cli.Usage(cmd, cli.Require(f.path != "", "no file is named; set --users, such as --users users.txt"))
+		return cli.Usage(cmd, cli.Require(f.path != "", "no file specified; set --users, such as --users users.txt"))
 	}
 }
 
@@ -63,13 +63,12 @@ func newUserAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME [RIGHT...]",
 		Short: "Add a user, and print the credentials",
-		Long: `Add a user, and print NAME:SECRET with a new random secret. The file gets only
+		Long: `Add a user, and print NAME:SECRET with a new random secret. The file stores only
 its hash. Redirect the output to a file for --credentials-file. The command
-makes that file readable only for its owner.
+makes that file readable only by its owner.
 
-To use a secret of your own, put it into a file, and name that with
---secret-file. A user without a secret needs a client certificate with the name
-of the user.`,
+To use your own secret, put it into a file, and pass that with --secret-file. A
+user without a secret needs a client certificate with the user's name.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
   dynamo user add cache read@2 write@2 --users users.txt
   dynamo user add ops read write admin --users users.txt
@@ -77,9 +76,9 @@ of the user.`,
 		Args: cli.Arguments(1, 1+maxRights),
 	}
 	a.register(cmd)
-	cmd.Flags().StringVar(&a.secretFile, "secret-file", "", "file with the secret of the user; nothing is printed")
+	cmd.Flags().StringVar(&a.secretFile, "secret-file", "", "file with the user's secret; nothing is printed")
 	cmd.Flags().BoolVar(&a.without, "no-secret", false, "the user has no secret, and needs a client certificate")
-	cmd.Flags().BoolVar(&a.replace, "replace", false, "give a user who exists these rights; the secret stays, unless a flag changes it")
+	cmd.Flags().BoolVar(&a.replace, "replace", false, "give an existing user these rights; the secret is kept unless a flag changes it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.run(cmd, args[0], args[1:]) }
 	return cmd
 }
@@ -90,7 +89,7 @@ const maxRights = 100
 // run adds or replaces a user.
 func (a *addition) run(cmd *cobra.Command, name string, texts []string) error {
 	if a.without && a.secretFile != "" {
-		return cli.Usagef(cmd, "--no-secret and --secret-file exclude each other; use one of them")
+		return cli.Usagef(cmd, "--no-secret and --secret-file are mutually exclusive; use one of them")
 	}
 	if err := users.CheckName(name); err != nil {
 		return cli.Usage(cmd, err)
@@ -106,7 +105,7 @@ func (a *addition) run(cmd *cobra.Command, name string, texts []string) error {
 		case before != nil && !a.replace:
 			return fmt.Errorf("the user %s exists; --replace changes the rights", name)
 		case before == nil && a.replace:
-			return fmt.Errorf("there is no user %s; leave out --replace to add one", name)
+			return fmt.Errorf("there is no user %s; omit --replace to add one", name)
 		case before == nil:
 			before = &users.User{Name: name}
 		}

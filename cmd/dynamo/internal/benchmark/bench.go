@@ -72,23 +72,23 @@ func newBench() *cobra.Command {
 		Use:   "bench [--self | --addr HOST:PORT,...]",
 		Short: "Run a benchmark on a cluster",
 		Long: `Write keys, run a workload on them and measure it. --addr names nodes of the
-cluster. With --self the command starts a cluster of its own, with processes on
-this machine, and removes it afterwards. Without --self it overwrites the
-keys user000000000000 and following, or with --job keys that begin with bench:.
-They stay there, unless you use --clean.
+cluster. With --self the command starts its own cluster, with processes on this
+machine, and removes it afterwards. Without --self it overwrites the keys
+user000000000000 and following, or with --job keys that begin with bench:. They
+stay there, unless you use --clean.
 
 Without --rate each caller sends its next request when it has an answer (closed
 loop). This measures the highest throughput. With --rate requests are due at
-this rate, even if earlier ones are not answered (open loop). A latency then
-counts from the time when the request was due. --rate 70% first measures the
-peak in a closed loop, and then uses 70% of it.
+this rate, even if earlier ones are not answered (open loop). Latency is then
+measured from when the request was due. --rate 70% first measures the peak in a
+closed loop, and then uses 70% of it.
 
 The workloads are those of YCSB: a (half reads, half updates), b (5 % updates),
 c (reads), d (reads of the newest keys, 5 % inserts), f (half reads, half
 read-modify-writes). Puts overwrite the stored value.
 
---job runs the work of an application instead, with the protocol of Redis and
-JSON values. Each job has its own defaults for --keys and --value-size.
+--job runs an application workload instead, with the Redis protocol and JSON
+values. Each job has its own defaults for --keys and --value-size.
   set         SET of 10,000 keys with 100 bytes
   get         GET of one of 100,000 sessions with 1 KiB
   login       SET with EX of a new session
@@ -99,7 +99,7 @@ JSON values. Each job has its own defaults for --keys and --value-size.
   cart        HINCRBY in 3,000 hashes with 1 to 20 fields
   rate-limit  INCR of 8,000 keys, and EXPIRE after the first in each window
 
-The report has the CPU time and the memory of each node, from its metrics. If a
+The report shows the CPU time and memory of each node, from its metrics. If a
 node does not provide them, the report says so.
 
 With --self the command also accepts most settings of 'dynamo serve', such as
@@ -130,8 +130,8 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	remote.NoProfileWith(cmd, "self")
 	f.StringVar(&b.workload, "workload", "a", "YCSB workload: a, b, c, d or f")
 	f.StringVar(&b.op, "op", "", "run one operation instead of a workload: put or get")
-	f.StringVar(&b.jobName, "job", "", "run a job of the list above instead of a workload")
-	f.StringVar(&b.distribution, "distribution", "", "distribution of the keys: uniform, zipfian or latest (default: that of the workload; uniform with --op and --job)")
+	f.StringVar(&b.jobName, "job", "", "run a job from the list above instead of a workload")
+	f.StringVar(&b.distribution, "distribution", "", "key distribution: uniform, zipfian or latest (default: the workload's; uniform with --op and --job)")
 	f.StringVar(&b.phase, "phase", phaseAll, "load writes the keys, run runs the workload, all does both")
 	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")
 	f.Uint64Var(&b.load.Keys, "keys", 10_000, "number of keys")
@@ -139,9 +139,9 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	f.StringVar(&b.values, "values", "", "content of the values: random or json (default: random; json with --job)")
 	f.IntVar(&b.load.Callers, "concurrency", 64, "number of concurrent callers")
 	f.DurationVar(&b.duration, "duration", 10*time.Second, "duration of the measured run")
-	f.DurationVar(&b.warmup, "warmup", 0, "duration of an unmeasured run before that")
-	f.StringVar(&b.rate, "rate", "", "operations a second, or a share of the peak such as 70% (default: closed loop)")
-	f.DurationVar(&b.load.Timeout, "timeout", 2*time.Second, "timeout of an operation, 1ms to 1m")
+	f.DurationVar(&b.warmup, "warmup", 0, "duration of the unmeasured warm-up")
+	f.StringVar(&b.rate, "rate", "", "operations per second, or a share of the peak such as 70% (default: closed loop)")
+	f.DurationVar(&b.load.Timeout, "timeout", 2*time.Second, "timeout per operation, 1ms to 1m")
 	f.Uint64Var(&b.load.Seed, "seed", 1, "random seed; the same seed gives the same keys, values and operations")
 	f.StringVar(&b.protocol, "protocol", protocolGRPC, "protocol: grpc (with the Go client) or http")
 	b.faults.register(f)
@@ -155,7 +155,7 @@ func (b *benchmark) register(cmd *cobra.Command) {
 func (b *benchmark) check(cmd *cobra.Command) error {
 	f := cmd.Flags()
 	return cli.Usage(cmd, cmp.Or(
-		cli.Require(!f.Changed("op") || !f.Changed("workload"), "--workload and --op exclude each other; use one of them"),
+		cli.Require(!f.Changed("op") || !f.Changed("workload"), "--workload and --op are mutually exclusive; use one of them"),
 		cli.Between("keys", b.load.Keys, 1, maxBenchKeys),
 		cli.Between("value-size", b.load.ValueBytes, 0, maxBenchValue),
 		cli.Between("concurrency", b.load.Callers, 1, maxBenchCallers),
@@ -165,10 +165,10 @@ func (b *benchmark) check(cmd *cobra.Command) error {
 		cli.Require(b.phase == phaseLoad || b.phase == phaseRun || b.phase == phaseAll, "phase is %q; it must be load, run or all", b.phase),
 		checkProgress(b.progress),
 		cli.Require(b.plot == "" || strings.HasSuffix(b.plot, ".svg"), "plot is %q; the file name must end in .svg", b.plot),
-		cli.Require(b.plot == "" || b.phase != phaseLoad, "--plot needs a run, but the phase is load; leave out one of them"),
+		cli.Require(b.plot == "" || b.phase != phaseLoad, "--plot needs a run, but the phase is load; omit one of them"),
 		cli.Require(!b.timeline || b.asJSON, "--timeline needs --json"),
-		cli.Require(!b.self.on || !f.Changed("addr"), "--addr and --self exclude each other; use one of them"),
-		cli.Require(!b.self.on || !b.clean, "--self removes its whole cluster; leave out --clean"),
+		cli.Require(!b.self.on || !f.Changed("addr"), "--addr and --self are mutually exclusive; use one of them"),
+		cli.Require(!b.self.on || !b.clean, "--self removes its whole cluster; omit --clean"),
 		cli.Require(b.self.on || len(b.addrs) > 0, "there is no address; name a node with --addr, or use --self"),
 		cli.Require(!b.self.on || b.phase != phaseRun, "phase is run, but the new nodes of --self have no keys; use all"),
 		b.checkAddrs(), b.checkRate(), b.checkLoad(),
@@ -243,7 +243,7 @@ func (b *benchmark) checkJob(f *pflag.FlagSet) error {
 	}
 	for _, other := range []string{"workload", "op", "protocol"} {
 		if f.Changed(other) {
-			return fmt.Errorf("--job and --%s exclude each other; a job sends its own commands with the protocol of Redis", other)
+			return fmt.Errorf("--job and --%s are mutually exclusive; a job sends its own commands with the Redis protocol", other)
 		}
 	}
 	job, err := bench.ParseJob(b.jobName)
@@ -262,7 +262,7 @@ func (b *benchmark) checkJob(f *pflag.FlagSet) error {
 	if !f.Changed("value-size") {
 		b.load.ValueBytes = usual.ValueBytes
 	}
-	return cli.Require(job.ValueBytes > 0 || b.load.ValueBytes == 0, "the job %s writes no values; leave out --value-size", job.Name)
+	return cli.Require(job.ValueBytes > 0 || b.load.ValueBytes == 0, "the job %s writes no values; omit --value-size", job.Name)
 }
 
 // checkValues parses the content of the values.

@@ -27,7 +27,7 @@ const protocolRedis = "redis"
 func (b *benchmark) checkSecurity(f *pflag.FlagSet) (err error) {
 	switch {
 	case b.self.on && (f.Changed("tls-ca") || f.Changed("tls-cert") || f.Changed("tls-key")):
-		return errors.New("the nodes of --self do not use TLS; leave out the TLS files")
+		return errors.New("the nodes of --self do not use TLS; omit the TLS files")
 	case b.self.on: // the environment variables are for other clusters
 		return nil
 	case b.access.HasTLS() && b.protocol == protocolHTTP:

@@ -51,8 +51,8 @@ func newBenchEngines() *cobra.Command {
 		Use:   "engines [--dir DIR] [--engine NAME,...]",
 		Short: "Compare the storage engines",
 		Long: `Compare the storage engines without a cluster: synced and unsynced puts, gets
-and scans, the CPU time of an operation, the time to open a store after a kill,
-and the use of memory and disk.
+and scans, the CPU time per operation, the time to open a store after a kill,
+and memory and disk usage.
 
 Set --dir to the disk that the nodes will use, because synced puts depend mostly
 on the disk. Each engine runs in its own process and directory, which are
@@ -67,7 +67,7 @@ docs/storage.md explains the table and recommends engines.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&b.dir, "dir", os.TempDir(), "existing directory, in which each engine gets a directory of its own")
+	f.StringVar(&b.dir, "dir", os.TempDir(), "existing directory, in which each engine gets its own subdirectory")
 	f.StringSliceVar(&b.engines, "engine", enginebench.Names(), "engines to measure, separated by commas")
 	f.Uint64Var(&b.options.Keys, "keys", 100_000, "number of keys")
 	f.IntVar(&b.options.ValueBytes, "value-size", 1024, "size of each value, in bytes")

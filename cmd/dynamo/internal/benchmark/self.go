@@ -63,7 +63,7 @@ func (s *selfCluster) check(f *pflag.FlagSet) error {
 	case !s.on && f.Changed("nodes"):
 		return errors.New("--nodes needs --self")
 	case !s.on && len(given) > 0:
-		return fmt.Errorf("--%s is a setting of nodes; it needs --self", given[0])
+		return fmt.Errorf("--%s is a node setting; it needs --self", given[0])
 	}
 	return cmp.Or(cli.Between("nodes", s.nodes, 1, maxBenchNodes), s.checkPassed())
 }
@@ -100,9 +100,9 @@ func (s *faults) check(f *pflag.FlagSet, b *benchmark) error {
 	some := s.kill != 0 || s.restart != 0 || s.stop != 0 || s.resume != 0
 	s.node = cmp.Or(s.node, fmt.Sprintf("n%d", b.self.nodes))
 	err := cmp.Or(
-		cli.Require(!some || b.self.on, "a fault needs a node of --self"),
+		cli.Require(!some || b.self.on, "a fault needs a node started by --self"),
 		cli.Require(!some || b.phase != phaseLoad, "a fault needs a run, but the phase is load; use all"),
-		cli.Require(s.kill == 0 || s.stop == 0, "--kill-at and --stop-at exclude each other; a run has only one fault"),
+		cli.Require(s.kill == 0 || s.stop == 0, "--kill-at and --stop-at are mutually exclusive; a run has only one fault"),
 		cli.Require(s.restart == 0 || s.kill != 0, "restart-at is %v; it needs --kill-at", s.restart),
 		cli.Require(s.resume == 0 || s.stop != 0, "cont-at is %v; it needs --stop-at", s.resume),
 		cli.Require(s.restart == 0 || s.restart > s.kill, "restart-at is %v; it must be later than kill-at, which is %v", s.restart, s.kill),

@@ -50,8 +50,8 @@ disk first, with their background work. Nodes that do not answer are named.
 --slow shows requests that took 10 ms or more, and what each mostly waited for:
 the queue, CPU or disk of its node, a peer, or a held key.
 
-In a terminal the page refreshes every 2 seconds until you press Ctrl-C. Into a
-pipe it is printed once. You see the names of the keys that you may read.`,
+In a terminal the page refreshes every 2 seconds until you press Ctrl-C. Piped
+output is printed once. You see the names of the keys that you may read.`,
 		Example: `  dynamo top
   dynamo top --slow --once --limit 50
   dynamo top --json | jq '.keys_by_bytes[0]'`,
@@ -60,8 +60,8 @@ pipe it is printed once. You see the names of the keys that you may read.`,
 	}
 	c.Register(cmd, "print all tables once as JSON")
 	cmd.Flags().BoolVar(&c.slow, "slow", false, "show slow requests instead of keys and clients")
-	cmd.Flags().IntVar(&c.limit, "limit", top.DefaultRows, "the most rows of each table, up to "+strconv.Itoa(top.MaxRows))
-	cmd.Flags().BoolVar(&c.once, "once", false, "print once, also in a terminal")
+	cmd.Flags().IntVar(&c.limit, "limit", top.DefaultRows, "maximum rows per table, up to "+strconv.Itoa(top.MaxRows))
+	cmd.Flags().BoolVar(&c.once, "once", false, "print once, even in a terminal")
 	return []*cobra.Command{cmd}
 }
 

@@ -36,7 +36,7 @@ func (v view) linesWithin(height int) []string {
 func (v view) lines() []string {
 	p := &page{coloured: v.coloured}
 	if v.failure != nil {
-		p.line(cli.Red, "These figures are old: "+v.failure.Error())
+		p.line(cli.Red, "These figures are out of date: "+v.failure.Error())
 	}
 	v.addSummary(p)
 	v.addNodes(p)

@@ -98,7 +98,7 @@ func TestRefresh(t *testing.T) {
 		}
 		for i, page := range pages {
 			fits := strings.Count(page, "\n") < 24 && strings.Contains(page, "CLIENTS BY BYTES")
-			if isOld := strings.Contains(page, "old: the node restarts"); !fits || isOld != (i == 1) {
+			if isOld := strings.Contains(page, "out of date: the node restarts"); !fits || isOld != (i == 1) {
 				t.Errorf("page %d: %q", i, page)
 			}
 		}

@@ -22,16 +22,16 @@ func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check-redis [FILE]",
 		Short: "Check whether an application can move from Redis",
-		Long: `Read the output of MONITOR of your Redis or Valkey from a file or from standard
-input. For each of its databases, say which database and settings the
-application needs here, and which of its commands would be refused. The command
-asks no cluster, and shows no keys or values.
+		Long: `Read the MONITOR output of your Redis or Valkey server from a file or from
+standard input. For each of its databases, report which database and settings
+the application needs here, and which of its commands would be refused. The
+command needs no cluster, and shows no keys or values.
 
 Record while the application starts, because libraries load their scripts then,
 and include rare work such as clearing the cache. MONITOR slows Redis down, and
-leaves out administrative commands such as CONFIG. The file may be compressed
-with gzip or be in UTF-16, and its lines may have a prefix. An interrupt ends
-the input, and prints the result so far.
+omits administrative commands such as CONFIG. The file may be compressed with
+gzip or be in UTF-16, and its lines may have a prefix. An interrupt ends the
+input, and prints the result so far.
 
 The exit code is 1 if the best database would still refuse a command.`,
 		Example: `  timeout 60 redis-cli monitor >monitor.txt; dynamo check-redis monitor.txt

@@ -102,7 +102,7 @@ func (r *report) text() string {
 
 func (a advice) text() string {
 	var b cli.Page
-	b.Linef("Database %d of Redis, %s: use database %s.", a.Database, cli.Plural(a.Commands, "command"), nameOf(a.Best))
+	b.Linef("Redis database %d, %s: use database %s.", a.Database, cli.Plural(a.Commands, "command"), nameOf(a.Best))
 	if a.Best.Database == 0 && a.LargestWrite > id.DefaultMaxValueBytes {
 		b.Linef("Start the nodes with --max-value-bytes %d or more.", min(a.LargestWrite, id.MaxValueBytes))
 	}
@@ -110,7 +110,7 @@ func (a advice) text() string {
 	for _, t := range a.Targets {
 		rows = append(rows, []string{nameOf(t), strconv.Itoa(countRefused(t)), commandsOf(t)})
 		if t.LocalConditions && len(t.Refused) == 0 && len(a.Targets[0].Refused) > 0 {
-			b.Linef("Without locks, database %s works too, also during a network partition.", nameOf(t))
+			b.Linef("Without locks, database %s works too, even during a network partition.", nameOf(t))
 		}
 	}
 	if a.UnseenScripts > 0 {

@@ -38,7 +38,7 @@ const ExitCodes = `  0  Success.
   4  Not done: too few replicas, an overloaded node, too many siblings, no
      space, a refusal, a timeout, or an interrupt. A write was not stored, and
      you may repeat it. migrate: the data remains in the old engine. backup,
-     restore: repeat the command to continue. --wait: the change of the cluster
+     restore: repeat the command to continue. --wait: the cluster change
      continues. get: the key is a set or a map, which is on standard output.
   5  A write may or may not be stored. Read the key; do not retry an increment.
      leave, remove, replace, layout: repeat the command.

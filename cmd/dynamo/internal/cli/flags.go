@@ -31,7 +31,7 @@ func BadValue(f *pflag.Flag, text string) error {
 	case "bool":
 		allowed = "true or false"
 	case "duration", "durationSlice":
-		allowed = "a time with a unit, such as 300ms, 2s or 1m"
+		allowed = "a duration with a unit, such as 300ms, 2s or 1m"
 	case "int", "int64":
 		allowed = "an integer"
 	case "uint32", "uint64":

@@ -19,7 +19,7 @@ type Logging struct{ Level, Format string }
 // Register adds the flags.
 func (l *Logging) Register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&l.Level, "log-level", "warn", "lowest level that is logged to standard error: debug, info, warn or error")
-	cmd.Flags().StringVar(&l.Format, "log-format", "auto", "format of the log: text, json, or auto (text, with colours on a terminal)")
+	cmd.Flags().StringVar(&l.Format, "log-format", "auto", "log format: text, json, or auto (text, with colours on a terminal)")
 }
 
 // Check checks the flags, and returns the level.

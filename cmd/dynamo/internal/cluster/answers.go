@@ -42,7 +42,7 @@ func (a *changeAnswer) text(coloured bool) string {
 	case took == 0:
 		b.Linef("to copy: at least %s", storage.Size(uint64(*a.LeastBytes)))
 	default:
-		b.Linef("to copy: at least %s, about %v at the present rate", storage.Size(uint64(*a.LeastBytes)), took)
+		b.Linef("to copy: at least %s, about %v at the current rate", storage.Size(uint64(*a.LeastBytes)), took)
 	}
 	return b.String()
 }
@@ -129,7 +129,7 @@ func (l *layoutAnswer) copiedBy(n *nodestatus.Node) string {
 // notes returns who is waited for, who refills, and which nodes may stop.
 func (l *layoutAnswer) notes() (notes []string) {
 	for _, w := range l.WaitsFor {
-		notes = append(notes, "the cluster waits for "+w.Node+": "+w.Why+l.advice(w.Node))
+		notes = append(notes, "the cluster is waiting for "+w.Node+": "+w.Why+l.advice(w.Node))
 	}
 	if len(l.WaitsFor) > 0 {
 		notes = append(notes, l.Advice.ByForce()...)
@@ -156,7 +156,7 @@ func (l *layoutAnswer) advice(node string) string {
 	case n.Status != "dead":
 		return ""
 	case l.Advice.IsDrained(n.Datacentre):
-		return "; its datacentre is drained, and waits to be removed"
+		return "; its datacentre is drained, and is waiting to be removed"
 	}
 	return "; " + l.Advice.ForDead(node)
 }
@@ -177,7 +177,7 @@ func (l *layoutAnswer) stuckRefills() (lines []string) {
 	for _, n := range l.Nodes {
 		switch r := n.Refill; {
 		case n.Health == "waiting":
-			lines = append(lines, "waiting for "+n.ID+": it does not serve yet")
+			lines = append(lines, "waiting for "+n.ID+": it is not serving yet")
 		case r == nil:
 		case n.Status == "dead" && n.Health != "serving":
 			lines = append(lines, "waiting for "+n.ID+": it does not answer, and has not refilled its disk"+l.advice(n.ID))

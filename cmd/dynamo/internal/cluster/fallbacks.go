@@ -23,7 +23,7 @@ func setFallbacks(cmd *cobra.Command, text string) (*change, error) {
 	return &change{
 		path: layoutPath + "/fallbacks", query: url.Values{"limit": {text}},
 		goal:  goal{stable: true, fallbacks: &limit},
-		begun: "the layout changes to " + describeFallbacks(limit) + "; 'dynamo layout' shows the progress",
+		begun: "the layout is changing to " + describeFallbacks(limit) + "; 'dynamo layout' shows the progress",
 		done:  "the layout is stable: " + describeFallbacks(limit),
 	}, nil
 }

@@ -31,7 +31,7 @@ func newLayout() *cobra.Command {
 		Long: `Show how many partitions each node has. While the layout changes, the table also
 shows how many the node will have (NEXT), and how many of its new partitions it
 has copied (COPIED). Above the table are the nodes that the change waits for,
-with the reason, and the nodes that refill an empty disk.
+with the reason, and the nodes that are refilling an empty disk.
 
 STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
 'spare' (it has no partitions until it replaces another node).
@@ -43,9 +43,9 @@ node, use --wait together with --nodes, the number of nodes that you expect.`,
   dynamo layout --json | jq -r '.waits_for[]?.node'`,
 		Args: cli.Arguments(0, 0),
 	}
-	o.Register(cmd, "print the answer of the node as JSON")
+	o.Register(cmd, "print the node's response as JSON")
 	o.wait.register(cmd, "wait until the layout is stable and empty disks are refilled")
-	cmd.Flags().IntVar(&nodes, "nodes", 0, "with --wait: also wait until at least so many nodes are active, in all datacentres together")
+	cmd.Flags().IntVar(&nodes, "nodes", 0, "with --wait: also wait until at least this many nodes are active, across all datacentres")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.showLayout(cmd, nodes) }
 	cmd.AddCommand(newLayoutSet(), newLayoutCancel(), newLayoutAcceptLoss())
 	return cmd
@@ -91,20 +91,20 @@ func newLayoutSet() *cobra.Command {
 	var replicas, fallbacks string
 	cmd := &cobra.Command{
 		Use:   "set --replicas N [--r N] [--w N] | --fallbacks N|all",
-		Short: "Change the number of replicas or fallbacks of each key",
-		Long: `Change the number of replicas of each key, and how many of them a request needs.
-The nodes copy what they lack, and clients continue meanwhile. R and W then hold
-for all nodes, whatever their own settings are. Requests can still choose their
-own R and W.
+		Short: "Change the number of replicas or fallbacks per key",
+		Long: `Change the number of replicas per key, and how many of them a request needs. The
+nodes copy what they lack, without interrupting clients. R and W then apply to
+all nodes, regardless of their own settings. Requests can still choose their own
+R and W.
 
 With a number for each datacentre, every datacentre gets its own copies of all
 keys, and serves its clients from these copies; docs/datacentres.md has more.
 
 --fallbacks limits the nodes that may store a write for unreachable owners, in
-the datacentre of the node that is asked. A node that is down then delays the
-removal of deleted and expired keys only in the partitions that it may store.
-In exchange, a write needs W of its key's owners and fallbacks, instead of any
-W nodes. Large clusters should choose 3.`,
+the datacentre that receives the command. A node that is down then delays the
+removal of deleted and expired keys only in the partitions that it may store. In
+exchange, a write needs W of its key's owners and fallbacks, instead of any W
+nodes. Large clusters should choose 3.`,
 		Example: `  dynamo layout set --replicas 5 --dry-run
   dynamo layout set --replicas 5 --wait
   dynamo layout set --replicas 3 --r 1 --w 3
@@ -114,8 +114,8 @@ W nodes. Large clusters should choose 3.`,
 	}
 	o.register(cmd, "the layout is stable")
 	f := cmd.Flags()
-	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas of each key, between 1 and %d, or of each datacentre", ring.MaxReplicas))
-	f.StringVar(&fallbacks, "fallbacks", "", fmt.Sprintf("fallbacks of each partition, between 1 and %d, or all", ring.MaxFallbacks))
+	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas per key, between 1 and %d, or per datacentre", ring.MaxReplicas))
+	f.StringVar(&fallbacks, "fallbacks", "", fmt.Sprintf("fallbacks per partition, between 1 and %d, or all", ring.MaxFallbacks))
 	f.Int("r", 0, "replicas that must answer a read, at least 1 and at most replicas (default: more than half)")
 	f.Int("w", 0, "replicas that must store a write, at least 1 and at most replicas (default: more than half)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -161,7 +161,7 @@ func setReplicas(cmd *cobra.Command, text string) (*change, error) {
 	return &change{
 		path: layoutPath, query: query,
 		goal:  goal{stable: true, replicas: replicas, quorums: quorums},
-		begun: "the layout changes to " + text + "; 'dynamo layout' shows the progress",
+		begun: "the layout is changing to " + text + "; 'dynamo layout' shows the progress",
 		done:  "the layout is stable: " + text,
 	}, nil
 }
@@ -173,7 +173,7 @@ func setCopies(cmd *cobra.Command, text string) (*change, error) {
 	case err != nil:
 		return nil, cli.Usage(cmd, err)
 	case cmd.Flags().Changed("r") || cmd.Flags().Changed("w"):
-		return nil, cli.Usagef(cmd, "R and W are more than half of the copies in each datacentre; leave out --r and --w")
+		return nil, cli.Usagef(cmd, "R and W are more than half of the copies in each datacentre; omit --r and --w")
 	}
 	return &change{
 		path: layoutPath, query: url.Values{"replicas": {text}},
@@ -190,8 +190,8 @@ func newLayoutCancel() *cobra.Command {
 		Use:   "cancel",
 		Short: "Go back to the layout before the current change",
 		Long: `Cancel the current layout change. Nodes that are leaving stay, and the numbers
-of replicas and fallbacks are those from before. While the phase is 'copying',
-this takes effect at once. In a later phase, the partitions must be copied back.
+of replicas and fallbacks are restored. While the phase is 'copying', this takes
+effect at once. In a later phase, the partitions must be copied back.
 
 You cannot cancel a removal, a change of a node's weight or zone, or the change
 that gives a datacentre its own replicas.`,
@@ -216,23 +216,23 @@ func newLayoutAcceptLoss() *cobra.Command {
 	var o operation
 	cmd := &cobra.Command{
 		Use:   "accept-loss",
-		Short: "Go on with what is left after too many disks were lost",
+		Short: "Continue with the remaining data after losing too many disks",
 		Long: `If a partition has lost too many disks, such as two of three, its guarded keys
 stay unavailable, because the latest changes may have been on these disks alone.
-This command lets them go on with what is left. A guarded key may then have an
-older value or be missing, so a lock can have two holders.
+This command makes them available with the remaining data. A guarded key may
+then have an older value or be missing, so a lock can have two holders.
 
 If all voters have lost their disks, it also lets the new disks vote. First
 check that 'dynamo status' lists all members: if others run elsewhere, the
 command creates a second cluster.
 
-Without --force it only says what would be lost. Stop the holders of locks
-first, or wait until their locks have expired.`,
+Without --force it only reports what would be lost. Stop the lock holders first,
+or wait until their locks have expired.`,
 		Example: `  dynamo layout accept-loss
   dynamo layout accept-loss --force`,
 		Args: cli.Arguments(0, 0),
 	}
-	o.Register(cmd, "print the answer of the node as JSON")
+	o.Register(cmd, "print the node's response as JSON")
 	cmd.Flags().BoolVar(&o.force, "force", false, "accept that the latest changes may be lost")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		const text = "'dynamo status' shows when all guarded keys are available"

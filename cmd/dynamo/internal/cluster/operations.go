@@ -47,7 +47,7 @@ type change struct {
 
 // register adds the flags of all these commands.
 func (o *operation) register(cmd *cobra.Command, until string) {
-	o.Register(cmd, "print the answer of the node as JSON")
+	o.Register(cmd, "print the node's response as JSON")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show what would move, and change nothing")
 	o.wait.register(cmd, "wait until "+until)
 }
@@ -63,18 +63,18 @@ func newLeave() *cobra.Command {
 	var datacentre string
 	cmd := &cobra.Command{
 		Use:   "leave NODE",
-		Short: "Move all data of a node to others, so that it can stop for good",
-		Long: `Move all data of a node to the other nodes, so that it can be stopped for good.
-Clients continue meanwhile. The node must run until its state is 'left': --wait
-waits for this. For a node that is lost, use 'dynamo remove'.
+		Short: "Move a node's data to other nodes to decommission it",
+		Long: `Move a node's data to the other nodes to decommission it. Clients are not
+interrupted. The node must run until its state is 'left': --wait waits for this.
+For a lost node, use 'dynamo remove'.
 
 If too few nodes remain for all copies of a key, the command asks first, but
 only on a terminal and without --yes or --json.
 
 With --datacentre, a datacentre with its own copies is drained: it refuses
-clients, and gives all its writes to the other datacentres. Send the command to
-one of its nodes. When it is drained, stop its nodes, and use 'dynamo remove
---datacentre'. The command is refused if guarded keys would be lost.
+clients, and hands over all its writes to the other datacentres. Send the
+command to one of its nodes. When it is drained, stop its nodes, and use 'dynamo
+remove --datacentre'. The command is refused if guarded keys would be lost.
 
 The command can be repeated. 'dynamo layout cancel' keeps the node or the
 datacentre.`,
@@ -120,9 +120,9 @@ func newRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE...",
 		Short: "Remove lost nodes from the cluster",
-		Long: `Remove nodes that are lost for good. Other nodes copy their partitions from the
-remaining owners. For a node that runs, use 'dynamo leave'. Name nodes that are
-lost together in one command.
+		Long: `Remove nodes that are permanently lost. Other nodes copy their partitions from
+the remaining owners. For a running node, use 'dynamo leave'. Name nodes that
+are lost together in one command.
 
 The command is refused if acknowledged writes may have been on the lost nodes
 alone. Start one of them again, or accept the loss with --force.
@@ -168,9 +168,9 @@ func newReplace() *cobra.Command {
 		Use:   "replace OLD NEW",
 		Short: "Give all partitions of a node to a new one",
 		Long: `Give all partitions of a node to a new one. Nothing else moves. Start the new
-node with --spare first, so that it has no partitions yet. The old node may run
-or be lost. If it runs, do not stop it before its state is 'left': --wait waits
-for this.
+node with --spare first, so that it has no partitions yet. The old node may be
+running or lost. If it is running, do not stop it before its state is 'left':
+--wait waits for this.
 
 For a lost node the command is refused if acknowledged writes may have been on
 lost nodes alone. Start one of them again, or accept the loss with --force.`,

@@ -105,7 +105,7 @@ NODE  GETS  GIVES  TO COPY
 n1    256   0      1.0 MiB
 n4    0     768    -
 
-to copy: at least 1.0 MiB, about 42s at the present rate
+to copy: at least 1.0 MiB, about 42s at the current rate
 `
 
 const waitsForN3 = "waiting for n3: it does not answer, and has not copied its partitions; start it, or use 'dynamo remove n3' if it is lost\n"
@@ -125,8 +125,8 @@ func TestOperations(t *testing.T) {
 			stdout: movedText + "n4 is leaving; do not stop it before 'dynamo layout' shows it as left\n",
 		},
 		{ // repeated
-			line: "leave n4", layouts: []string{afterLeave}, answers: []string{`{"notes":["n4 is leaving already"]}`},
-			sent: "POST /v1/leave?node=n4", stdout: "n4 is leaving already\nn4 has left and may be stopped\n",
+			line: "leave n4", layouts: []string{afterLeave}, answers: []string{`{"notes":["n4 is already leaving"]}`},
+			sent: "POST /v1/leave?node=n4", stdout: "n4 is already leaving\nn4 has left and may be stopped\n",
 		},
 		{
 			line: "leave n4 --dry-run", answers: []string{moved}, sent: "POST /v1/leave?dry_run=true&node=n4",
@@ -136,8 +136,8 @@ func TestOperations(t *testing.T) {
 		{ // the node that is asked restarts meanwhile
 			line: "leave n4 --wait", layouts: []string{beforeLeave, beforeLeave, whileLeave, "", "", notReady, whileLeave, afterLeave},
 			answers: []string{`{}`}, sent: "POST /v1/leave?node=n4", stdout: "n4 has left and may be stopped\n",
-			stderr: waitsForN3 + "no answer from the node at ADDR: EOF; asking again until it answers\n" +
-				"the node waits for a seed; asking again until it answers\n",
+			stderr: waitsForN3 + "no answer from the node at ADDR: EOF; retrying until it answers\n" +
+				"the node waits for a seed; retrying until it answers\n",
 		},
 		{
 			line: "leave n4 --wait", layouts: []string{beforeLeave, whileLeave, goneLayout},
@@ -149,7 +149,7 @@ func TestOperations(t *testing.T) {
 		},
 		{
 			line: "leave n4 --wait --timeout 10ms", layouts: []string{beforeLeave}, answers: []string{`{}`}, sent: "POST /v1/leave?node=n4",
-			stderr: "dynamo: timeout after 10ms; the change of the cluster continues\n", code: cli.ExitNotDone,
+			stderr: "dynamo: timeout after 10ms; the cluster change continues\n", code: cli.ExitNotDone,
 		},
 		{
 			line: "leave n4", layouts: []string{beforeLeave}, answers: []string{refused}, sent: "POST /v1/leave?node=n4",
@@ -189,7 +189,7 @@ func TestOperations(t *testing.T) {
 		},
 		{
 			line: "layout set --replicas 5", layouts: []string{beforeLeave}, answers: []string{`{}`}, sent: "POST /v1/layout?replicas=5",
-			stdout: "the layout changes to 5 replicas of each key, R = 3, W = 3; 'dynamo layout' shows the progress\n",
+			stdout: "the layout is changing to 5 replicas of each key, R = 3, W = 3; 'dynamo layout' shows the progress\n",
 		},
 		{
 			line: "layout set --replicas 5 --r 3 --w 3 --wait", layouts: []string{beforeLeave, beforeLeave, fiveCopies}, answers: []string{`{}`},
@@ -212,14 +212,14 @@ func TestOperations(t *testing.T) {
 			line: "remove --datacentre us --force --wait", layouts: []string{guardedLost, goneLayout}, answers: []string{`{}`},
 			sent: "POST /v1/remove?datacentre=us&force=true", stdout: "removed; the layout is stable\n",
 			stderr: "guarded keys are unavailable in 3 of 8 partitions, because too many disks of their owners are lost; " +
-				"to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'\n",
+				"to continue with the remaining data, stop the lock holders and use 'dynamo layout accept-loss --force'\n",
 		},
 		{
 			line: "leave n4 --wait", layouts: []string{guardedCut, guardedCut, afterLeave}, answers: []string{`{}`},
 			sent: "POST /v1/leave?node=n4", stdout: "n4 has left and may be stopped\n",
 			stderr: "waiting for n1: it does not answer; start it\nn4 must not stop yet: it votes on guarded keys\n",
 		},
-		{line: "layout --json --wait", layouts: []string{"", whileLeave, goneLayout}, stdout: goneLayout, stderr: "no answer from the node at ADDR: EOF; asking again until it answers\n" + waitsForN3},
+		{line: "layout --json --wait", layouts: []string{"", whileLeave, goneLayout}, stdout: goneLayout, stderr: "no answer from the node at ADDR: EOF; retrying until it answers\n" + waitsForN3},
 		{
 			line: "status --may-stop n2", answers: []string{permitted}, sent: "POST /v1/may-stop?node=n2",
 			stdout: "n2 may stop until 2026-12-20T03:46:42Z\n",
@@ -241,7 +241,7 @@ func TestOperations(t *testing.T) {
 			line: "status --may-stop n2 --wait --json", layouts: []string{beforeLeave}, answers: []string{refused, refused, "", permitted},
 			sent:   strings.Repeat("POST /v1/may-stop?node=n2\n", 3) + "POST /v1/may-stop?node=n2",
 			stdout: permitted,
-			stderr: "n2 must not stop yet: n1 may stop until noon\nno answer from the node at ADDR: EOF; asking again until it answers\n",
+			stderr: "n2 must not stop yet: n1 may stop until noon\nno answer from the node at ADDR: EOF; retrying until it answers\n",
 		},
 	} {
 		t.Run(test.line, func(t *testing.T) {
@@ -275,7 +275,7 @@ func TestOperationsCheckArguments(t *testing.T) {
 		"layout --nodes 4":                          "--nodes needs --wait",
 		"layout --wait --nodes 0":                   "nodes is 0; it must be between 1 and",
 		"layout set":                                "set the number of replicas, such as --replicas 3",
-		"layout set --fallbacks 0":                  `the limit of fallbacks is "0"; it must be between 1 and 16, or all`,
+		"layout set --fallbacks 0":                  `the fallback limit is "0"; it must be between 1 and 16, or all`,
 		"layout set --fallbacks 3 --w 1":            "--fallbacks cannot be combined with --replicas, --r or --w",
 		"layout set --replicas 17":                  "replicas is 17; it must be between 1 and 16",
 		"layout set --replicas 3 --r 0":             "r is 0; it must be at least 1 and at most replicas, which is 3",
@@ -312,7 +312,7 @@ func TestWaitIsInterrupted(t *testing.T) {
 	cmd.SetArgs([]string{"leave", "n4", "--wait", "--addr", strings.TrimPrefix(srv.URL, "http://")})
 	var stderr bytes.Buffer
 	code := cli.Report(&stderr, cmd.ExecuteContext(ctx))
-	if want := "dynamo: interrupted; the change of the cluster continues\n"; code != cli.ExitNotDone || stderr.String() != want {
+	if want := "dynamo: interrupted; the cluster change continues\n"; code != cli.ExitNotDone || stderr.String() != want {
 		t.Errorf("exit code %d, %q, want %d, %q", code, stderr.String(), cli.ExitNotDone, want)
 	}
 }
@@ -328,8 +328,8 @@ n1    alive   active  1024
 n4    alive   left    0
 `},
 		"copying": {strings.Replace(replaced, `"phase"`, `"may_stop":`+permitted+`,"phase"`, 1), `layout 8, copying: 3 replicas of each key, R = 2, W = 2
-the cluster waits for n1: it copies partitions
-the cluster waits for n3: it does not answer, and has not copied its partitions; start it, or use 'dynamo remove n3' if it is lost
+the cluster is waiting for n1: it copies partitions
+the cluster is waiting for n3: it does not answer, and has not copied its partitions; start it, or use 'dynamo remove n3' if it is lost
 n2 may stop until 2026-12-20T03:46:42Z
 
 NODE  STATUS  STATE    PARTITIONS  NEXT  COPIED      REPLACED BY

@@ -33,7 +33,7 @@ func TestWaitForRefill(t *testing.T) {
 		layoutWith(`"health":"serving","refill":{"partitions":16,"left":16,"waits_for":"n3"}`),
 		layoutWith(`"health":"serving"`),
 	}}
-	const want = "waiting for n2: it does not serve yet\n" +
+	const want = "waiting for n2: it is not serving yet\n" +
 		"waiting for n3: it does not answer, and the refill of n2 needs it; start it, or use 'dynamo remove n3' if it is lost\n"
 	if _, stderr, code := f.run(t, "layout --wait"); code != cli.ExitOK || stderr != want || f.asks != 4 {
 		t.Errorf("exit code %d after %d answers: %s", code, f.asks, stderr)

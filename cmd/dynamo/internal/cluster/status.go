@@ -25,13 +25,13 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show a node's view of its cluster",
-		Long: `Show a node's view of its cluster: the members, their health in the opinion of
-the node (STATUS: alive, suspected or dead), their membership (STATE), and the
-number of partitions that they own. The second line says whether clients of the
-node can read and write, and how many more nodes may fail. Above the table are
-notes about what needs attention, such as a node that refills an empty disk.
-The notes about overdue removal of keys, client certificates and refused
-commands of Redis cover all members that answer within a second.
+		Long: `Show a node's view of its cluster: the members, their health as seen by the node
+(STATUS: alive, suspected or dead), their membership (STATE), and the number of
+partitions that they own. The second line says whether clients of the node can
+read and write, and how many more nodes may fail. Above the table are notes
+about what needs attention, such as a node that is refilling an empty disk. The
+notes about overdue removal of keys, client certificates and refused Redis
+commands cover all members that answer within a second.
 
 With --check the exit code is 10 if reads, writes or guarded keys fail in any
 partition.
@@ -46,7 +46,7 @@ Even --wait exits with 8 if the cluster is too small to spare any node.`,
   dynamo status --json | jq -r '.members[] | select(.status == "dead") | .id'`,
 		Args: cli.Arguments(0, 0),
 	}
-	o.Register(cmd, "print the answer of the node as JSON")
+	o.Register(cmd, "print the node's response as JSON")
 	cmd.Flags().StringVar(&leaver, "may-stop", "", "ask whether the node with this ID may stop now")
 	cmd.Flags().BoolVar(&check, "check", false, "exit with 10 if clients cannot read or write all keys")
 	o.wait.register(cmd, "with --may-stop: wait until the node may stop")

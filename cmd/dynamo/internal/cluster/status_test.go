@@ -36,16 +36,16 @@ func TestStatusText(t *testing.T) {
 clients cannot read or write through this node
 layout 2, copying: 1024 partitions, 3 replicas of each key
 anti-entropy: 512 of 512 pairs compared, each since 2026-11-26T13:02:11Z; 1 key repaired; 3 hash trees to build
-this node is not ready; it waits for a seed
+this node is not ready; it is waiting for a seed
 under-replicated: fewer than 3 nodes
-this node copies partitions of the new layout: 4 of 9 partitions left
-the layout change waits for these nodes: node-2
+this node is copying partitions of the new layout: 4 of 9 partitions left
+the layout change is waiting for these nodes: node-2
 node-2 is dead; start it, or use 'dynamo remove node-2' if it is lost
 this node has unowned keys in 1 partition
 this node does not call node-2 after repeated failures: the circuit breaker is open
 this node has hints with 1 key for n3
 this node has hints with 2 keys for node-2
-the space for hints is or was full: 70 B of 100 B, 5 refused
+the hint storage is or was full: 70 B of 100 B, 5 refused
 the memory for read repair was full: 3 repairs are left to anti-entropy
 background work is reduced because requests are slow: p99 132 ms, threshold 100 ms, 2 of 10 slots
 this node is full: 5 B of 100 B are free, and below 10 B it refuses writes except deletes

@@ -41,7 +41,7 @@ type waiting struct {
 // register adds the flags.
 func (w *waiting) register(cmd *cobra.Command, usage string) {
 	cmd.Flags().BoolVar(&w.on, "wait", false, usage)
-	cmd.Flags().DurationVar(&w.limit, "timeout", 0, "limit for --wait, or 0 (no limit)")
+	cmd.Flags().DurationVar(&w.limit, "timeout", 0, "time limit for --wait, or 0 (no limit)")
 }
 
 // check checks the flags.
@@ -77,7 +77,7 @@ func (w *waiting) until(ctx context.Context, p *cli.Progress, otherwise string, 
 			return err
 		case said != err.Error():
 			said = err.Error()
-			p.Say(said + "; asking again until it answers")
+			p.Say(said + "; retrying until it answers")
 		}
 		select {
 		case <-time.After(pause):
@@ -190,10 +190,10 @@ func (g *goal) stage(l *layoutAnswer) string {
 	case l.Phase == "moved":
 		return "moving reads to the new owners"
 	case n != nil && n.Partitions == 0:
-		return n.ID + " delivers what it stores for other nodes"
+		return n.ID + " is delivering what it stores for other nodes"
 	}
 	if i := slices.IndexFunc(l.Datacentres, func(d nodestatus.Datacentre) bool { return d.Phase != "stable" }); i >= 0 && len(g.copies) > 0 {
-		return l.Datacentres[i].Name + " copies its data"
+		return l.Datacentres[i].Name + " is copying its data"
 	}
 	return "planning the next layout"
 }
@@ -234,7 +234,7 @@ func (o *operation) awaitLayout(cmd *cobra.Command, g *goal, estimate time.Durat
 	p := cli.NewProgress(cmd.ErrOrStderr())
 	show, missing := ofChange(p, estimate), ""
 	var sums copies
-	err = o.wait.until(cmd.Context(), p, "the change of the cluster continues", func(ctx context.Context) (bool, error) {
+	err = o.wait.until(cmd.Context(), p, "the cluster change continues", func(ctx context.Context) (bool, error) {
 		var err error
 		if l, a, err = o.layout(ctx, g.filled); err != nil {
 			return false, err

@@ -48,16 +48,16 @@ func newBackup() *cobra.Command {
 	var check, skipGuarded bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE|- | --check FILE...|-",
-		Short: "Copy all data of the cluster into a file",
-		Long: `Copy all data of the cluster into a file, while clients continue. Each key is
-read from a quorum, with all siblings and their times. Guarded keys of all
+		Short: "Copy all the cluster's data into a file",
+		Long: `Copy all the cluster's data into a file, without interrupting clients. Each key
+is read from a quorum, with all siblings and their times. Guarded keys of all
 databases are included. With - the backup goes to standard output.
 
 If datacentres have their own replicas, only that of the node in --addr is read.
 If the command is interrupted, run it again to continue.
 
-With --since the backup has only what has changed since an earlier one. Name
-that earlier backup and all backups that it is based on, the oldest first.
+With --since the backup has only what has changed since an earlier one. Specify
+that earlier backup and all backups that it is based on, oldest first.
 
 --check reads backups completely, without a cluster, and checks that each is
 based on the one before. With - it reads one backup from standard input. It
@@ -72,12 +72,12 @@ also fails if the last backup may lack keys because too many nodes were down.`,
 	q.Register(cmd, "print a description of the backup as JSON")
 	cmd.Flags().Var(&since, "since", "earlier backup; can be repeated")
 	cmd.Flags().BoolVar(&check, "check", false, "check files")
-	cmd.Flags().BoolVar(&skipGuarded, "skip-guarded", false, "leave out guarded keys, for example while they are unavailable")
+	cmd.Flags().BoolVar(&skipGuarded, "skip-guarded", false, "omit guarded keys, for example while they are unavailable")
 	remote.NoProfileWith(cmd, "check")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case slices.Contains(slices.Concat(args, since), ""):
-			return cli.Usagef(cmd, "the name of a file is empty")
+			return cli.Usagef(cmd, "a file name is empty")
 		case check && len(since) > 0:
 			return cli.Usagef(cmd, "--check and --since cannot be used together; name all files after --check")
 		case check:

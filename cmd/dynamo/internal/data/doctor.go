@@ -24,7 +24,7 @@ func newDoctor() *cobra.Command {
 		Use:   "doctor DIR [--encryption-key-file FILE]",
 		Short: "Check the data directory of a stopped node",
 		Long: `Check the data directory of a stopped node: all checksums, all records, and the
-relations between records, such as hash trees and data. The report shows the
+consistency between records, such as hash trees and data. The report shows the
 node, the contents, the damage with the lost keys, and what to do. The command
 does not change the directory. It locks it, so that no node can use it
 meanwhile, and fails if a node has it open.
@@ -36,7 +36,7 @@ the check failed.`,
 		Args: cli.Arguments(1, 1),
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&keyFile, "encryption-key-file", "", "file with the keys, if the data is encrypted")
+	cmd.Flags().StringVar(&keyFile, "encryption-key-file", "", "key file, if the data is encrypted")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the report as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		signal.Reset(os.Interrupt, syscall.SIGTERM) // so they end the process at once: there is nothing to clean up
@@ -185,9 +185,9 @@ func advice(worst doctor.Cost) string {
 	case doctor.CostStore:
 		return `The node cannot start with this directory, or fails when it reads the damage.
 Move the directory away and start the node with an empty one, as after the loss
-of a disk. The other owners copy the data back. The hints of the node are lost.
-If no other node has the data, 'dynamo salvage' recovers what pebble can read.
-See docs/runbook.md.`
+of a disk. The other owners copy the data back. The node's hints are lost. If no
+other node has the data, 'dynamo salvage' recovers what pebble can read. See
+docs/runbook.md.`
 	case doctor.CostRecord:
 		return `Start the node. When it reads a lost record, it gets the record from the other
 owners. 'dynamo explain KEY' reads a key. See docs/runbook.md.`

@@ -34,23 +34,23 @@ func newExport() *cobra.Command {
 	var e export
 	cmd := &cobra.Command{
 		Use:   "export [FILE|-]",
-		Short: "Write the keys of the cluster as JSON Lines",
-		Long: `Write each key of the cluster as a line of JSON, in no particular order, while
-clients continue. Keys are read as for a backup: from a quorum, with siblings
-and expiry times, and with the guarded keys of all databases. The help of
-'dynamo import' describes the lines.
+		Short: "Write the cluster's keys as JSON Lines",
+		Long: `Write each key of the cluster as a line of JSON, in no particular order, without
+interrupting clients. Keys are read as for a backup: from a quorum, with
+siblings and expiry times, and with the guarded keys of all databases. The help
+of 'dynamo import' describes the lines.
 
-A file must not exist yet, and gets its name only when it is complete. If the
+The file must not exist yet, and gets its name only when it is complete. If the
 name ends in .gz, it is compressed. Without a file, the lines go to standard
-output, and only the exit code says that they are complete.
+output, and only the exit code confirms that they are complete.
 
-With --prefix, a user needs the right read only for that prefix. The nodes still
+With --prefix, a user needs the read right only for that prefix. The nodes still
 read all their keys.
 
-With --set-aside, the command asks no node. It reads the ordinary keys and rows
-from a folder that a node has set aside, also while that node runs. Such a
-folder can have keys that the cluster has deleted since, so check the lines
-before you import them. Run the command as the user of the node.`,
+With --set-aside, the command does not contact any node. It reads the ordinary
+keys and rows from a folder that a node has set aside, even while that node
+runs. Such a folder can have keys that the cluster has deleted since, so check
+the lines before you import them. Run the command as the node's user.`,
 		Example: `  dynamo export all.jsonl.gz --addr 10.0.0.1:7171
   dynamo export --prefix cart/ | jq -r .value
   dynamo export --addr old:7171 | dynamo import --addr new:7171
@@ -59,10 +59,10 @@ before you import them. Run the command as the user of the node.`,
 	}
 	e.Register(cmd, "print the numbers of keys and bytes as JSON")
 	cmd.Flags().StringVar(&e.prefix, "prefix", "", "export only keys that begin with this text")
-	cmd.Flags().BoolVar(&e.skipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.Flags().BoolVar(&e.skipGuarded, "skip-guarded", false, "omit guarded keys")
 	cmd.Flags().StringVar(&e.aside, "set-aside", "", "read this folder with data that a node has set aside, instead of the cluster")
 	cmd.Flags().StringVar(&e.since, "since", "", "with --set-aside, export only keys that were written at this time or later, such as 2026-12-30T08:00:00Z")
-	cmd.Flags().StringVar(&e.storage.KeyFile, "encryption-key-file", "", "with --set-aside, the file with the keys of encrypted data")
+	cmd.Flags().StringVar(&e.storage.KeyFile, "encryption-key-file", "", "with --set-aside, the key file for encrypted data")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := fileOf(cmd, args)
 		if err == nil && path != stdStream {
@@ -82,7 +82,7 @@ func fileOf(cmd *cobra.Command, args []string) (string, error) {
 	case len(args) == 0:
 		return stdStream, nil
 	case args[0] == "":
-		return "", cli.Usagef(cmd, "the name of the file is empty")
+		return "", cli.Usagef(cmd, "the file name is empty")
 	}
 	return args[0], nil
 }
@@ -91,7 +91,7 @@ func fileOf(cmd *cobra.Command, args []string) (string, error) {
 func checkNew(path string) error {
 	switch _, err := os.Lstat(path); {
 	case err == nil:
-		return fmt.Errorf("%s exists already; remove it, name another file, or use - for standard output", path)
+		return fmt.Errorf("%s already exists; remove it, name another file, or use - for standard output", path)
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}

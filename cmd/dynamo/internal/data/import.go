@@ -14,9 +14,9 @@ import (
 )
 
 // importHelp is the reference of the format. A test imports its examples.
-const importHelp = `Write keys from JSON or CSV into a cluster, while clients continue. Without a
-file, they are read from standard input. Without --key, the input has JSON
-Lines as dynamo export writes them, with one key in each line:
+const importHelp = `Write keys from JSON or CSV into a cluster, without interrupting clients.
+Without a file, they are read from standard input. Without --key, the input has
+JSON Lines as dynamo export writes them, with one key per line:
 
   {"key":"greeting","value":"hello"}
   {"key":"visits","value":42,"ttl":"30m"}
@@ -32,8 +32,8 @@ Lines as dynamo export writes them, with one key in each line:
   siblings   concurrent values, each with its own ttl, expires and timestamp
   members    a set
   fields     a map, which is a hash in Redis
-  scores     a sorted set of Redis, such as {"ann":1.5,"bob":"inf"}; needs db
-  ttl        the time to live, from the import on: 1800, 30m or 00:30:00
+  scores     a Redis sorted set, such as {"ann":1.5,"bob":"inf"}; needs db
+  ttl        the time to live, counted from the import: 1800, 30m or 00:30:00
   expires    when the key expires, as a date or in Unix seconds or milliseconds
   timestamp  when it was written, in the same format; by default now
   db         1 to 15 for a guarded key
@@ -47,7 +47,7 @@ gzip, be in UTF-16, have a JSON array, or spread objects over several lines.
 With --key, the input has plain records: any JSON objects, or CSV with a header.
 In a template such as 'user/{id}', {id} stands for that field or column; write
 {{ and }} for braces. The value is the whole record as JSON, unless you give
---value or --map. Cells of CSV are strings, and empty cells are null. Commas,
+--value or --map. CSV cells are strings, and empty cells are null. Commas,
 semicolons, tabs or bars may separate them. Other records need --format:
 
   postgres   the text of COPY with a header: tabs, backslashes and no quoting
@@ -62,7 +62,7 @@ Keys that are missing, deleted or expired are written. Other keys stay as they
 are, and the command counts those that differ from their lines. --replace gives
 them the content of their lines: it neither adds to counters nor merges sets or
 maps, and it also replaces locks. Lines that have expired change nothing. So if
-the command is interrupted, run it again: nothing is doubled.
+the command is interrupted, run it again: nothing is duplicated.
 
 A bad line, such as one with an unknown field or with the key of an earlier one,
 is listed with its number and cause. The other lines are imported, and the exit
@@ -70,8 +70,8 @@ code is 2. The command stops at the 1000th bad line. It also stops if it cannot
 find the end of a JSON object, for example because a quote or brace is missing.
 --dry-run finds bad lines before anything is written.
 
-To find repeated keys, the command uses a temporary file of up to 100 bytes for
-each key.`
+To find repeated keys, the command uses a temporary file of up to 100 bytes per
+key.`
 
 // importation has the flags of dynamo import.
 type importation struct {
@@ -99,7 +99,7 @@ func newImport() *cobra.Command {
 	cmd.Flags().StringVar(&m.prefix, "prefix", "", "import only keys that begin with this text")
 	cmd.Flags().BoolVar(&m.options.Replace, "replace", false, "also replace the values of keys that differ from their lines")
 	cmd.Flags().BoolVar(&m.options.DryRun, "dry-run", false, "only check the lines and count the keys, and change nothing")
-	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "omit guarded keys")
 	m.registerMapping(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := errors.Join(m.checkMapping(cmd), m.loadZone()); err != nil {

@@ -14,7 +14,7 @@ import (
 // registerMapping adds the flags of dynamo import for plain records and dates.
 func (m *importation) registerMapping(cmd *cobra.Command) {
 	flags, to := cmd.Flags(), &m.options.Mapping
-	flags.StringVar((*string)(&to.Key), "key", "", "read plain records, and make their keys from this template, such as 'user/{id}'")
+	flags.StringVar((*string)(&to.Key), "key", "", "read plain records, and build their keys from this template, such as 'user/{id}'")
 	flags.StringVar((*string)(&to.Row), "row", "", "template for the sort key of a row; --key then names the collection")
 	flags.StringVar((*string)(&to.Value), "value", "", "template for the value; by default the whole record as JSON")
 	flags.BoolVar(&to.Map, "map", false, "store each record as a map of its fields")
@@ -44,9 +44,9 @@ func (m *importation) checkMapping(cmd *cobra.Command) error {
 	case to.Key != "" && len(to.Key.Fields())+len(to.Row.Fields()) == 0:
 		return errors.New("--key or --row must name a field in braces, as in 'user/{id}'")
 	case to.Map && to.Value != "":
-		return errors.New("--map and --value both say what is stored; use one of them")
+		return errors.New("--map and --value both specify what is stored; use one of them")
 	case to.TTL != "" && to.Expires != "":
-		return errors.New("--ttl and --expires both say when a key expires; use one of them")
+		return errors.New("--ttl and --expires both specify when a key expires; use one of them")
 	}
 	return to.Format.Check()
 }

@@ -28,15 +28,15 @@ func newMigrate() *cobra.Command {
 	var m migration
 	cmd := &cobra.Command{
 		Use:   "migrate DIR --to ENGINE [--from ENGINE] [--keep] | DIR --abort",
-		Short: "Move the data of a stopped node to another engine, or encrypt it",
-		Long: `Move the data of a stopped node to another storage engine: pebble, lss, bolt or
-badger. DIR is the data directory of the node. The command copies everything
-that the old engine stores, so the node keeps its identity, its hints and its
-place in the cluster. Start it with the new engine afterwards.
+		Short: "Move a stopped node's data to another engine, or encrypt it",
+		Long: `Move a stopped node's data to another storage engine: pebble, lss, bolt or
+badger. DIR is the node's data directory. The command copies everything that the
+old engine stores, so the node keeps its identity, its hints and its place in
+the cluster. Start it with the new engine afterwards.
 
-The copy needs additional space on the disk. It is compared with the old data,
-byte by byte. Then one atomic step switches to the new engine, and the old files
-are removed. With --keep they remain in DIR, under another name.
+The copy needs additional disk space. It is compared with the old data, byte by
+byte. Then one atomic step switches to the new engine, and the old files are
+removed. With --keep they remain in DIR, under another name.
 
 If the command is interrupted by Ctrl-C, a crash or a full disk, the old engine
 still has the data. Run the same command again to continue, or use --abort to
@@ -46,8 +46,8 @@ run then also copies what has changed.
 With --encryption-key-file the copy is encrypted, and --to may name the old
 engine. To remove the encryption, pass both the key file and --decrypt.
 
-Run the command as the user of the node, or as root, which gives the new files
-to that user.`,
+Run the command as the node's user, or as root, which gives the new files to
+that user.`,
 		Example: `  dynamo migrate /var/lib/dynamo --from lss --to pebble
   dynamo migrate dynamo-data/n1 --to bolt --keep
   dynamo migrate /var/lib/dynamo --to pebble --encryption-key-file disk.key
@@ -60,7 +60,7 @@ to that user.`,
 	cmd.Flags().SortFlags = false
 	cmd.Flags().StringVar(&m.options.To, "to", "", "new engine")
 	cmd.Flags().StringVar(&m.options.From, "from", "", "old engine; the command fails if the directory has another one (default: any)")
-	cmd.Flags().StringVar(&m.options.KeyFile, "encryption-key-file", "", "file with the keys of encrypted data; encrypts the copy")
+	cmd.Flags().StringVar(&m.options.KeyFile, "encryption-key-file", "", "key file for encrypted data; encrypts the copy")
 	cmd.Flags().BoolVar(&m.options.Decrypt, "decrypt", false, "do not encrypt the copy of encrypted data")
 	cmd.Flags().BoolVar(&m.options.Keep, "keep", false, "keep the files of the old engine, as aside-INSTANCE-ENGINE-migrated in DIR")
 	cmd.Flags().BoolVar(&m.abort, "abort", false, "cancel an interrupted migration and remove its copy")
@@ -111,7 +111,7 @@ func migrationError(err error) error {
 	case errors.Is(err, migrate.ErrInvalid):
 		e.Code = cli.ExitUsage
 	case errors.Is(err, context.Canceled):
-		e.Err = errors.New("interrupted; the data of the node remains in the old engine")
+		e.Err = errors.New("interrupted; the node's data remains in the old engine")
 		e.Hint = "Run the same command again to continue, or 'dynamo migrate DIR --abort' to remove the copy."
 	case errors.Is(err, storage.ErrInUse):
 		e.Hint = "Stop the node before you migrate its data."

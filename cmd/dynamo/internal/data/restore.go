@@ -28,16 +28,16 @@ func newRestore() *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
 		Use:   "restore FILE...|-",
-		Short: "Write the data of a backup into a cluster",
-		Long: `Write the data of a backup into a cluster, while clients continue. The cluster
-may have another size, other nodes and another storage engine than the one of
-the backup. Name a backup and the later ones that are based on it, in the order
-in which they were made. With - the backup is read from standard input.
+		Short: "Restore a backup into a cluster",
+		Long: `Restore a backup into a cluster, without interrupting clients. The cluster may
+differ from the original in size, nodes and storage engine. Name a backup and
+the later ones that are based on it, in the order in which they were made. With
+- the backup is read from standard input.
 
 Only keys that do not exist are written. With --replace, keys whose values
 differ from the backup get its values. Keys that are not in the backup stay, and
-values that have expired since then are left out. In another cluster, the
-versions of all guarded keys go on far above those of the backup's cluster.
+values that have expired since then are skipped. In another cluster, the
+versions of all guarded keys continue far above those of the backup's cluster.
 --replace also replaces locks that clients hold, unless you add --skip-guarded.
 
 If the command is interrupted, run it again to continue.`,
@@ -52,15 +52,15 @@ If the command is interrupted, run it again to continue.`,
 	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 0 has the ordinary keys and the rows (default: all)")
 	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
-	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "omit guarded keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case slices.Contains(args, ""):
-			return cli.Usagef(cmd, "the name of a file is empty")
+			return cli.Usagef(cmd, "a file name is empty")
 		case r.database < 0 || r.database > core.MaxDatabase:
 			return cli.Usagef(cmd, "db is %d; it must be between 0 and %d", r.database, core.MaxDatabase)
 		case r.database != 0 && r.skipGuarded:
-			return cli.Usagef(cmd, "database %d has only guarded keys; leave out --skip-guarded", r.database)
+			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
 		if err := checkStdin(cmd, args); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (r *restoration) text(result *backup.Restoration) string {
 	if r.replace {
 		listCount(&b, result.Present, "not changed: same values as in the backup")
 	} else {
-		listCount(&b, result.Present, "not changed: exists already; --replace replaces values that differ")
+		listCount(&b, result.Present, "not changed: already exists; --replace replaces values that differ")
 	}
 	listCount(&b, result.Expired, "left out: all values have expired since the backup")
 	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) {

@@ -21,7 +21,7 @@ func newSalvage() *cobra.Command {
 		Use:   "salvage DIR",
 		Short: "Recover data from the damaged tables of a stopped node",
 		Long: `Recover what can be read from the damaged tables of a stopped node with the
-engine pebble. DIR is the data directory of the node.
+pebble engine. DIR is the node's data directory.
 
 Use it when 'dynamo status' asks for it, or when a node that has the only copy
 stops because of damage. If other owners have the data, a node repairs itself.
@@ -32,8 +32,8 @@ newer one that any node still has.
 
 If the node keeps tables from a repair, the command salvages these. Otherwise it
 first reads all tables to find the damage. It removes no damaged table, and you
-can run it again if it is interrupted. Run it as the user of the node, or as
-root, which gives the new files to that user.`,
+can run it again if it is interrupted. Run it as the node's user, or as root,
+which gives the new files to that user.`,
 		Example: `  dynamo salvage /var/lib/dynamo
   dynamo salvage /var/lib/dynamo --encryption-key-file disk.key`,
 		Args: cli.Arguments(1, 1),
@@ -45,7 +45,7 @@ root, which gives the new files to that user.`,
 			return safefile.KeepOwnerIn(o.Dir, "identity.json", func() error { return runSalvage(cmd, o) })
 		},
 	}
-	cmd.Flags().StringVar(&o.KeyFile, "encryption-key-file", "", "file with the keys of encrypted data")
+	cmd.Flags().StringVar(&o.KeyFile, "encryption-key-file", "", "key file for encrypted data")
 	log.Register(cmd)
 	return cmd
 }

@@ -50,14 +50,14 @@ func newCollections() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "collections [PREFIX]",
 		Short: "List or count the collections",
-		Long: `Print the collections whose names begin with PREFIX, or all collections, one on
-each line and in no order. A collection exists while it has a row. Names are
+		Long: `Print the collections whose names begin with PREFIX, or all collections, one per
+line, in no particular order. A collection exists while it has a row. Names are
 quoted like those of 'dynamo keys'.
 
 The list usually reads one row of each collection. --rows reads all of them.
 
 If the list is interrupted, the exit code is not 0, and the message says how to
-go on.`,
+continue.`,
 		Example: `  dynamo collections user/7/
   dynamo collections inbox/ --rows
   dynamo collections --count`,
@@ -65,8 +65,8 @@ go on.`,
 	}
 	l.register(cmd, `print {"name"} or, if a name is not UTF-8, {"name_base64"} on each line; with --count {"count"}; --rows adds "rows"`)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
-	cmd.Flags().IntVar(&l.limit, "limit", 0, "most collections to print (default: all)")
-	cmd.Flags().StringVar(&l.cursor, "cursor", "", "where to go on, from the message of an earlier list with the same prefix")
+	cmd.Flags().IntVar(&l.limit, "limit", 0, "maximum collections to print (default: all)")
+	cmd.Flags().StringVar(&l.cursor, "cursor", "", "where to resume, from the message of an earlier list with the same prefix")
 	count := cmd.Flags().Bool("count", false, "print only the number of collections")
 	rows := cmd.Flags().Bool("rows", false, "also print the number of rows, after a tab")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -74,7 +74,7 @@ go on.`,
 		case l.limit < 1 && cmd.Flags().Changed("limit"):
 			return cli.Usagef(cmd, "limit is %d; it must be at least 1", l.limit)
 		case l.limit > 0 && *count:
-			return cli.Usagef(cmd, "--limit and --count exclude each other")
+			return cli.Usagef(cmd, "--limit and --count are mutually exclusive")
 		}
 		if len(args) > 0 {
 			l.prefix = args[0]
@@ -92,7 +92,7 @@ go on.`,
 func (l *collectionList) finish(cmd *cobra.Command, err error) error {
 	switch {
 	case err != nil && l.cursor != "":
-		return withHint(err, fmt.Sprintf("%s so far. To go on, repeat the command with --cursor %s", cli.Plural(l.found, "collection"), l.cursor))
+		return withHint(err, fmt.Sprintf("%s so far. To continue, repeat the command with --cursor %s", cli.Plural(l.found, "collection"), l.cursor))
 	case err != nil:
 	case !l.prints && l.method != "":
 		return cli.PrintResult(cmd, l.JSON, map[string]int{"count": l.found, "rows": l.rows}, fmt.Sprintf("%d\t%d\n", l.found, l.rows))
@@ -225,7 +225,7 @@ func (q *request) printCount(cmd *cobra.Command, collection string) error {
 func excludeFlags(cmd *cobra.Command, flag string, others ...string) error {
 	for _, other := range others {
 		if cmd.Flags().Changed(other) {
-			return cli.Usagef(cmd, "--%s and --%s exclude each other", other, flag)
+			return cli.Usagef(cmd, "--%s and --%s are mutually exclusive", other, flag)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func newDelete() *cobra.Command {
 		Long: `Delete a key of any type. With --context, delete only the values that the
 context covers. Values that were written later remain.
 
-It is no error if the key does not exist.
+It is not an error if the key does not exist.
 
 --prefix deletes the keys that 'dynamo keys PREFIX' lists, and prints their
 number. It stops at the first failure; repeat the command to delete the rest.
@@ -47,7 +47,7 @@ is 9.`,
   dynamo delete lock --guarded --if-version "$token"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("prefix") {
-				return cli.Usage(cmd, cli.Require(len(args) == 0, "KEY and --prefix exclude each other; use one of them"))
+				return cli.Usage(cmd, cli.Require(len(args) == 0, "KEY and --prefix are mutually exclusive; use one of them"))
 			}
 			return cli.Arguments(1, 1)(cmd, args)
 		},
@@ -82,7 +82,7 @@ is 9.`,
 // deletePrefix deletes all keys with the prefix. It deletes the collections too, or else says how many remain.
 func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 	if k.prefix == "" { // as from a variable that is not set
-		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; name their beginning")
+		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; specify a non-empty prefix")
 	}
 	for _, name := range []string{"row", "context", "idempotency-key", "if-missing", "if-exists", "if-version"} {
 		if cmd.Flags().Changed(name) {
@@ -90,13 +90,13 @@ func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 		}
 	}
 	if collections && k.guarded {
-		return cli.Usagef(cmd, "--collections and --guarded exclude each other; run the command once for each")
+		return cli.Usagef(cmd, "--collections and --guarded are mutually exclusive; run the command once for each")
 	}
 	if err := k.run(cmd); err != nil {
 		if k.dryRun {
 			return err
 		}
-		return withHint(err, "Keys with the prefix may be left. Repeat the command to delete them.")
+		return withHint(err, "Keys with the prefix may remain. Repeat the command to delete them.")
 	}
 	if collections {
 		return k.deleteCollections(cmd)

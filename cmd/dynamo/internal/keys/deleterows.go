@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
-const rowsLeftHint = "Rows may be left. Repeat the command to delete them."
+const rowsLeftHint = "Rows may remain. Repeat the command to delete them."
 
 // deleteCollection is dynamo delete --all-rows.
 func (q *request) deleteCollection(cmd *cobra.Command, args []string) error {

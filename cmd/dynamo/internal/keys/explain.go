@@ -135,9 +135,9 @@ or why the node has not answered. It also shows hints for the key. A second
 table has the timestamp, the expiry time and the vector clock of each sibling.
 Values are not shown.
 
-For a counter, the command shows the number that each node has. For a set or
-map, it shows the number of members or fields. The siblings of these types are
-the changes that still count; the second table has the latest 100.
+For a counter, the command shows the value on each node. For a set or map, it
+shows the number of members or fields. The siblings of these types are the
+changes that still count; the second table has the latest 100.
 
 Soon after a value has expired, each node drops its data. It is then shown as a
 dropped value.
@@ -148,8 +148,8 @@ the node reaches a majority of them, and the key's version and expiry time.`,
   dynamo explain greeting --json | jq '.nodes[] | {id, copy: .held.copy}'`,
 		Args: cli.Arguments(1, 1),
 	}
-	q.Register(cmd, "print the answer of the node as JSON")
-	cmd.Flags().Duration("timeout", 0, "timeout of the requests to the nodes, 1ms to 1m (default: the node's setting)")
+	q.Register(cmd, "print the node's response as JSON")
+	cmd.Flags().Duration("timeout", 0, "timeout for requests to the nodes, 1ms to 1m (default: the node's setting)")
 	q.registerGuarded(cmd)
 	registerRow(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return q.explain(cmd, args[0]) }
@@ -242,9 +242,9 @@ func (e *explained) notes() []string {
 			continue
 		}
 		if n.Missing > 0 {
-			note := fmt.Sprintf("%s has not got %s that others have", n.ID, cli.Plural(n.Missing, "change"))
+			note := fmt.Sprintf("%s is missing %s that others have", n.ID, cli.Plural(n.Missing, "change"))
 			if n.Refilling {
-				note += "; it refills its disk"
+				note += "; it is refilling its disk"
 			}
 			notes = append(notes, note)
 		}

@@ -67,7 +67,7 @@ func TestExplainOfTypes(t *testing.T) {
 	want := `key "k": position 1, partition 2
 layout 1-a, stable: owners n1, n2
 the owners differ, or some have not answered
-n2 has not got 1 change that others have; it refills its disk
+n2 is missing 1 change that others have; it is refilling its disk
 
 NODE  ROLE   STATUS  HOLDS                 BYTES  DOT
 n1    owner  alive   set, 2 members        10     -

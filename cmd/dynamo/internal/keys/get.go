@@ -21,19 +21,19 @@ func newGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY",
 		Short: "Print the value of a key",
-		Long: `Print the value of a key without changes. On a terminal, add a line break if the
-value does not end with one.
+		Long: `Print the value of a key unchanged. On a terminal, add a line break if the value
+does not end with one.
 
 If clients have written a key without seeing each other's values, the key has
 several siblings. They are printed as JSON, as with --json, and the exit code is
-3. To replace them by one value, use 'dynamo put' with the printed context. If
+3. To replace them with one value, use 'dynamo put' with the printed context. If
 the key is not found, the exit code is 1.
 
---latest prints only the sibling with the latest timestamp, as GET of Redis
-does. Its context covers all siblings, so a put with it drops the others.
+--latest prints only the sibling with the latest timestamp, as Redis' GET does.
+Its context covers all siblings, so a put with it drops the others.
 
 A set or a map is printed as 'dynamo set get' or 'dynamo map get' prints it. The
-exit code is then 4, so that no script takes it for a value.
+exit code is then 4, so that no script mistakes it for a value.
 
 With --seen, the answer has at least what an earlier command has printed or
 written. If no node has it within the timeout, the exit code is 4.
@@ -51,7 +51,7 @@ prints {"version","data","expires"}, or the version "0" if the key is not found.
 	q.register(cmd, `print {"context","siblings":[{"data","timestamp","expires"}]}, with the data in base64; expires is missing if the value never expires`)
 	q.registerGuarded(cmd)
 	registerRead(cmd)
-	cmd.Flags().Bool("latest", false, "of several siblings, print only the latest one")
+	cmd.Flags().Bool("latest", false, "print only the latest sibling")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return q.get(cmd, args[0]) }
 	return cmd
 }
@@ -118,8 +118,8 @@ func (q *request) getSetOrMap(cmd *cobra.Command, key string) error {
 		return err
 	}
 	return &cli.Error{
-		Code: cli.ExitNotDone, Err: fmt.Errorf("%s is a %s, and not a value", nameOf(cmd, key), typ),
-		Hint: fmt.Sprintf("To read it with the exit code 0: dynamo %s get %s%s", typ, shell.Argument(key, "KEY"), givenFlags(cmd)),
+		Code: cli.ExitNotDone, Err: fmt.Errorf("%s is a %s, not a value", nameOf(cmd, key), typ),
+		Hint: fmt.Sprintf("To read it with exit code 0: dynamo %s get %s%s", typ, shell.Argument(key, "KEY"), givenFlags(cmd)),
 	}
 }
 
@@ -127,7 +127,7 @@ func (q *request) getSetOrMap(cmd *cobra.Command, key string) error {
 func siblingsError(cmd *cobra.Command, key string, n int) error {
 	return &cli.Error{
 		Code: cli.ExitSiblings, Err: fmt.Errorf("%s has %d siblings, which were written concurrently", nameOf(cmd, key), n),
-		Hint: fmt.Sprintf("To replace them by one value: dynamo put %s VALUE --context CONTEXT%s, with the printed context.",
+		Hint: fmt.Sprintf("To replace them with one value: dynamo put %s VALUE --context CONTEXT%s, with the printed context.",
 			shell.Argument(key, "KEY"), givenFlags(cmd)),
 	}
 }
@@ -163,7 +163,7 @@ func foundIn(a nodehttp.Answer) (found, error) {
 		f.Siblings = append(f.Siblings, sibling{base64.StdEncoding.EncodeToString(a.Body), a.Header.Get("Dynamo-Timestamp"), a.Header.Get("Dynamo-Expires")})
 	case http.StatusMultipleChoices:
 		if err := json.Unmarshal(a.Body, &f); err != nil {
-			return f, cli.Exitf(cli.ExitUnreachable, "the answer of the node is malformed: %w", err)
+			return f, cli.Exitf(cli.ExitUnreachable, "the node's response is malformed: %w", err)
 		}
 	}
 	return f, nil

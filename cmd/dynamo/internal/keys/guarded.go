@@ -34,10 +34,10 @@ func (q *request) registerConditions(cmd *cobra.Command) {
 func (q *request) checkKind(cmd *cobra.Command) error {
 	others, why := []string{"db", "if-missing", "if-exists", "if-version"}, "needs --guarded"
 	if q.guarded && cmd.Flags().Changed("row") {
-		return cli.Usagef(cmd, "--row and --guarded exclude each other, because rows have no conditional writes")
+		return cli.Usagef(cmd, "--row and --guarded are mutually exclusive, because rows have no conditional writes")
 	}
 	if q.guarded && cmd.Flags().Changed("window") {
-		return cli.Usagef(cmd, "--window and --guarded exclude each other, because only ordinary counters have windows")
+		return cli.Usagef(cmd, "--window and --guarded are mutually exclusive, because only ordinary counters have windows")
 	}
 	if q.guarded {
 		others = []string{"context", "seen", "r", "w", "quorum", "repair", "latest", "idempotency-key"}
@@ -57,9 +57,9 @@ func (q *request) sendGuarded(cmd *cobra.Command, method, key string, value []by
 	r.Body = value
 	switch {
 	case q.ifMissing && cmd.Flags().Changed("if-version"):
-		return a, 0, cli.Usagef(cmd, "--if-missing and --if-version exclude each other")
+		return a, 0, cli.Usagef(cmd, "--if-missing and --if-version are mutually exclusive")
 	case q.ifExists && (q.ifMissing || cmd.Flags().Changed("if-version")):
-		return a, 0, cli.Usagef(cmd, "--if-exists excludes other conditions; use one of them")
+		return a, 0, cli.Usagef(cmd, "--if-exists cannot be combined with other conditions; use one of them")
 	case q.ifExists:
 		r.IfExists()
 	case q.ifMissing:

@@ -44,25 +44,26 @@ func newKeys() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys [PREFIX]",
 		Short: "List or count the keys, or show their sizes",
-		Long: `Print the keys that begin with PREFIX, or all keys, one on each line and in no
-order. Keys that are written or deleted meanwhile may or may not be listed.
+		Long: `Print the keys that begin with PREFIX, or all keys, one per line, in no
+particular order. Keys that are written or deleted meanwhile may or may not be
+listed.
 
 A key that begins with a quote or is not plain text, such as a key with a line
 break, is printed in double quotes and with escapes, as in Go or JSON. Scripts
 should therefore read --json, and delete keys with 'dynamo delete --prefix'.
 
 With --values, tabs separate the key, its type (value, set or map), and its
-siblings, members, or fields as NAME=VALUE. All are quoted like keys. A content
-of more than 2 MiB is left out, and so is that of a guarded set or map. The type
+siblings, members, or fields as NAME=VALUE. All are quoted like keys. Content
+larger than 2 MiB is omitted, and so is that of a guarded set or map. The type
 is then followed by "(omitted)".
 
 If the list is interrupted, the exit code is not 0, and the message says how to
-go on. Nodes give priority to other requests, so a list may take a while.
+continue. Nodes give priority to other requests, so a list may take a while.
 
 --sizes shows what uses the disk space: the bytes and keys of each prefix, the
 share of these bytes without a TTL, and the largest keys that it has seen. It
 includes guarded keys and rows. It reads a sample, which takes at most 10 s
-unless you set --timeout. With a PREFIX, it divides that prefix further.`,
+unless you set --timeout. With a PREFIX, it breaks that prefix down further.`,
 		Example: `  dynamo keys cart/
   dynamo keys cart/ --values
   dynamo keys --count
@@ -75,12 +76,12 @@ unless you set --timeout. With a PREFIX, it divides that prefix further.`,
 	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}; --values adds "type", and "values", "members" or "fields"; with --sizes one object`)
 	k.registerGuarded(cmd)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
-	cmd.Flags().IntVar(&k.limit, "limit", 0, "most keys to print (default: all; with --sizes, 20 prefixes and 20 keys)")
-	cmd.Flags().StringVar(&k.cursor, "cursor", "", "where to go on, from the message of an earlier list with the same prefix")
+	cmd.Flags().IntVar(&k.limit, "limit", 0, "maximum keys to print (default: all; with --sizes, 20 prefixes and 20 keys)")
+	cmd.Flags().StringVar(&k.cursor, "cursor", "", "where to resume, from the message of an earlier list with the same prefix")
 	cmd.Flags().BoolVar(&k.count, "count", false, "print only the number of keys")
 	cmd.Flags().BoolVar(&k.values, "values", false, "also print the type and the content of each key")
-	cmd.Flags().Bool("latest", false, "with --values: of several siblings, print only the latest one")
-	cmd.Flags().StringVar(&k.prefix, "prefix", "", "the same as the argument PREFIX")
+	cmd.Flags().Bool("latest", false, "with --values: print only the latest sibling")
+	cmd.Flags().StringVar(&k.prefix, "prefix", "", "the same as the PREFIX argument")
 	cmd.Flags().BoolVar(&k.sizes, "sizes", false, "print the keys and bytes of each prefix, and the largest keys, from a sample")
 	cmd.Flags().BoolVar(&k.all, "all", false, "with --sizes: read all keys, as background work")
 	cmd.RunE = k.runKeys
@@ -93,9 +94,9 @@ func (k *keyList) runKeys(cmd *cobra.Command, args []string) error {
 	case k.limit < 0 || k.limit == 0 && cmd.Flags().Changed("limit"):
 		return cli.Usagef(cmd, "limit is %d; it must be at least 1", k.limit)
 	case k.limit > 0 && k.count:
-		return cli.Usagef(cmd, "--limit and --count exclude each other")
+		return cli.Usagef(cmd, "--limit and --count are mutually exclusive")
 	case k.values && k.count:
-		return cli.Usagef(cmd, "--values and --count exclude each other")
+		return cli.Usagef(cmd, "--values and --count are mutually exclusive")
 	case k.all && !k.sizes:
 		return cli.Usagef(cmd, "--all needs --sizes")
 	case len(args) > 0 && cmd.Flags().Changed("prefix"):
@@ -274,7 +275,7 @@ func (k *keyList) stopped(cmd *cobra.Command, err error) error {
 	if k.count {
 		done = "counted"
 	}
-	e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s %s. To go on: %s", e.Hint, cli.Plural(k.found, "key"), done, k.rest(cmd)))
+	e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s %s. To continue: %s", e.Hint, cli.Plural(k.found, "key"), done, k.rest(cmd)))
 	return e
 }
 

@@ -86,14 +86,14 @@ func TestInterruptedKeys(t *testing.T) {
 		"c2": `{"keys":[{"key":"b"}],"cursor":"c3"}`,
 	}
 	out, errs, code := keysOf(t, pages, "pre")
-	if out != "a\n\"\\xff\"\nb\n" || code != cli.ExitNotDone || !strings.Contains(errs, "too few replicas\n3 keys printed. To go on: dynamo keys pre --cursor c3 --addr ADDR\n") {
+	if out != "a\n\"\\xff\"\nb\n" || code != cli.ExitNotDone || !strings.Contains(errs, "too few replicas\n3 keys printed. To continue: dynamo keys pre --cursor c3 --addr ADDR\n") {
 		t.Errorf("exit code %d, output %q, errors %s", code, out, errs)
 	}
 	out, errs, code = keysOf(t, pages, "--count", "--cursor", "c2")
-	if out != "" || code != cli.ExitNotDone || !strings.Contains(errs, "1 key counted. To go on: dynamo keys --count --cursor c3 --addr ADDR\n") {
+	if out != "" || code != cli.ExitNotDone || !strings.Contains(errs, "1 key counted. To continue: dynamo keys --count --cursor c3 --addr ADDR\n") {
 		t.Errorf("a count: exit code %d, output %q, errors %s", code, out, errs)
 	}
-	if _, errs, code = keysOf(t, nil); code != cli.ExitNotDone || strings.Contains(errs, "To go on") {
+	if _, errs, code = keysOf(t, nil); code != cli.ExitNotDone || strings.Contains(errs, "To continue") {
 		t.Errorf("without any page: exit code %d, errors %s", code, errs)
 	}
 	pages["c3"] = `{"keys":[{"key":"c"}]}`

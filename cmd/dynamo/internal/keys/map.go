@@ -14,9 +14,8 @@ func newMap() *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "map",
 		Short: "Read or change a map of fields",
-		Long: `A map has fields with values, like a hash of Redis. Many clients can change it
-at the same time: of two puts of a field the later one stays, and all additions
-count.
+		Long: `A map has fields with values, like a Redis hash. Many clients can change it at
+the same time: the later of two puts to a field wins, and all additions count.
 
 ` + lifetimeHelp,
 		Example: `  dynamo map put user/7 name Ada
@@ -91,9 +90,9 @@ func encodePut(field string, value []byte) []byte {
 func newMapAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add KEY FIELD [NUMBER]",
-		Short: "Add to the number in a field, and print the new one",
+		Short: "Add to the number in a field, and print the result",
 		Long: `Add NUMBER, or 1, to the number in a field, and print the result. It begins at
-0. Do not retry after the exit code 5, because the addition can count twice.`,
+0. Do not retry after exit code 5, because the addition can count twice.`,
 		Example: `  dynamo map add cart/7 tea 2
   dynamo map add cart/7 tea -1`,
 		Args: cli.Arguments(2, 3),
@@ -108,7 +107,7 @@ func newMapRemove() *cobra.Command {
 	return listChanger(&cobra.Command{
 		Use:     "remove KEY FIELD...",
 		Short:   "Remove fields from a map",
-		Long:    "Remove fields from a map in one step. It is no error if they are not in it.",
+		Long:    "Remove fields from a map in one step. It is not an error if they are not in it.",
 		Example: "  dynamo map remove user/7 photo",
 	}, mapsPath, "remove")
 }

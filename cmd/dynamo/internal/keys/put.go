@@ -64,7 +64,7 @@ exit code is 9.`,
 func valueFrom(cmd *cobra.Command, name string, args []string, file string) ([]byte, error) {
 	switch {
 	case file != "" && len(args) > 0:
-		return nil, cli.Usagef(cmd, "%s and --file exclude each other; use one of them", name)
+		return nil, cli.Usagef(cmd, "%s and --file are mutually exclusive; use one of them", name)
 	case file != "":
 		return readValueFile(cmd, file)
 	case len(args) > 0 && args[0] != "-":

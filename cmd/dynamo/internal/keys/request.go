@@ -44,9 +44,9 @@ type request struct {
 func (q *request) register(cmd *cobra.Command, jsonUsage string) {
 	q.Register(cmd, jsonUsage)
 	cmd.Flags().String("quorum", "", "quorum: sloppy, strict (only owners count), each (strict in every datacentre), or local (strict in this datacentre if the node's setting is each) (default: the node's setting)")
-	cmd.Flags().Duration("timeout", 0, "timeout of the request, 1ms to 1m (default: the node's setting)")
-	cmd.Flags().String("request-id", "", "name of the request in the logs of the node (default: a random one)")
-	cmd.Flags().String("traceparent", "", "W3C trace context, which makes the request a part of your trace")
+	cmd.Flags().Duration("timeout", 0, "request timeout, 1ms to 1m (default: the node's setting)")
+	cmd.Flags().String("request-id", "", "request ID for the node's logs (default: random)")
+	cmd.Flags().String("traceparent", "", "W3C trace context, which makes the request part of your trace")
 	cli.AllowNegativeNumbers(cmd)
 	before := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {

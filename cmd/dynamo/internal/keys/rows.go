@@ -72,7 +72,7 @@ func oneCollection(cmd *cobra.Command, args []string) error {
 	if err := cli.Arguments(1, 1)(cmd, args); err != nil {
 		return err
 	}
-	return cli.Usage(cmd, cli.Require(args[0] != "", "the name of the collection is empty; it must have 1 to 512 bytes"))
+	return cli.Usage(cmd, cli.Require(args[0] != "", "the collection name is empty; it must have 1 to 512 bytes"))
 }
 
 // newRows returns the command dynamo rows.
@@ -85,11 +85,11 @@ func newRows() *cobra.Command {
 		Short: "Print the rows of a collection in order",
 		Long: `Print the rows of a collection in the order of their sort keys, which are
 compared as bytes. Each line has the sort key, the type and the content, as with
-'dynamo keys --values'. A collection needs no creation: write its rows with the
-flag --row of put, counter, set or map.
+'dynamo keys --values'. Collections are created implicitly: write rows with the
+--row flag of put, counter, set or map.
 
 If the list is interrupted, the exit code is not 0, and the message says how to
-go on.`,
+continue.`,
 		Example: `  dynamo put inbox/ada --row 2026-12-26T10:00 hello
   dynamo rows inbox/ada --reverse --limit 20
   dynamo rows inbox/ada --count
@@ -101,10 +101,10 @@ go on.`,
 	cmd.Flags().String("to", "", "only sort keys below this one")
 	cmd.Flags().String("prefix", "", "only sort keys that begin with this text")
 	cmd.Flags().Bool("reverse", false, "begin with the highest sort key")
-	cmd.Flags().IntVar(&limit, "limit", 0, "most rows to print (default: all)")
-	cmd.Flags().String("cursor", "", "where to go on, from the message of an earlier list with the same flags")
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum rows to print (default: all)")
+	cmd.Flags().String("cursor", "", "where to resume, from the message of an earlier list with the same flags")
 	cmd.Flags().BoolVar(&count, "count", false, "print only the number of rows")
-	cmd.Flags().Bool("latest", false, "of several siblings, print only the latest one")
+	cmd.Flags().Bool("latest", false, "print only the latest sibling")
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if limit < 1 && cmd.Flags().Changed("limit") {
@@ -130,7 +130,7 @@ func (q *request) printRows(cmd *cobra.Command, collection string, limit int) er
 		}
 		a, err := q.do(cmd.Context(), requestOf(cmd, http.MethodGet, rowsPath, collection, query))
 		if e, ok := errors.AsType[*cli.Error](err); ok && printed > 0 {
-			e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s printed. To go on, repeat the command with --cursor %s", e.Hint, cli.Plural(printed, "row"), query.Get("cursor")))
+			e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s printed. To continue, repeat the command with --cursor %s", e.Hint, cli.Plural(printed, "row"), query.Get("cursor")))
 		}
 		if err != nil {
 			return err

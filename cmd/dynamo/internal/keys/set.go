@@ -12,7 +12,7 @@ func newSet() *cobra.Command {
 		Use:   "set",
 		Short: "Read or change a set of members",
 		Long: `Many clients can change a set at the same time. A member that is added and
-removed at the same time stays. To store a value, as SET of Redis does, use
+removed at the same time stays. To store a value, as Redis' SET does, use
 'dynamo put'.
 
 ` + lifetimeHelp,
@@ -26,9 +26,8 @@ func newSetGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY [MEMBER]",
 		Short: "Print the members of a set, or check for one",
-		Long: `Print the members of a set in order, one on each line, or only MEMBER. A member
-that is not plain text is printed in double quotes, so scripts should read
---json.
+		Long: `Print the members of a set in order, one per line, or only MEMBER. A member that
+is not plain text is printed in double quotes, so scripts should read --json.
 
 If the set or MEMBER is not found, the exit code is 1. A set without members
 does not exist.`,
@@ -50,7 +49,7 @@ func newSetAdd() *cobra.Command {
 	return listChanger(&cobra.Command{
 		Use:   "add KEY MEMBER...",
 		Short: "Add members to a set",
-		Long:  "Add members to a set in one step. It is no error if the set has them.",
+		Long:  "Add members to a set in one step. It is not an error if the set has them.",
 		Example: `  dynamo set add basket tea milk
   dynamo set add online ada --ttl 5m`,
 	}, setsPath, "add")
@@ -60,7 +59,7 @@ func newSetRemove() *cobra.Command {
 	return listChanger(&cobra.Command{
 		Use:     "remove KEY MEMBER...",
 		Short:   "Remove members from a set",
-		Long:    "Remove members from a set in one step. It is no error if they are not in it.",
+		Long:    "Remove members from a set in one step. It is not an error if they are not in it.",
 		Example: "  dynamo set remove basket milk",
 	}, setsPath, "remove")
 }

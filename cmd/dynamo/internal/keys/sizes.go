@@ -27,12 +27,12 @@ const (
 func (k *keyList) runSizes(cmd *cobra.Command) error {
 	for _, name := range []string{"count", "values", "latest", "cursor"} {
 		if cmd.Flags().Changed(name) {
-			return cli.Usagef(cmd, "--sizes and --%s exclude each other", name)
+			return cli.Usagef(cmd, "--sizes and --%s are mutually exclusive", name)
 		}
 	}
 	switch {
 	case k.guarded:
-		return cli.Usagef(cmd, "--sizes includes the guarded keys of all databases; leave out --guarded")
+		return cli.Usagef(cmd, "--sizes includes the guarded keys of all databases; omit --guarded")
 	case k.limit > sizes.MaxLimit:
 		return cli.Usagef(cmd, "limit is %d; with --sizes it must be between 1 and %d", k.limit, sizes.MaxLimit)
 	}

@@ -77,7 +77,7 @@ func newTTLSet() *cobra.Command {
 			case len(args) == 1 && !given:
 				return cli.Usagef(cmd, "the time is missing; add a TTL such as 30m, or --expires")
 			case len(args) == 2 && given:
-				return cli.Usagef(cmd, "TTL, --ttl and --expires exclude each other; use one of them")
+				return cli.Usagef(cmd, "TTL, --ttl and --expires are mutually exclusive; use one of them")
 			case len(args) == 2:
 				return cmd.Flags().Set("ttl", args[1])
 			}

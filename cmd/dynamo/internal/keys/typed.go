@@ -18,9 +18,9 @@ import (
 )
 
 // lifetimeHelp is a paragraph of the help of counter, set and map.
-const lifetimeHelp = `With --ttl (time to live) or --expires, a change also sets when the whole key
-expires, each time anew. A change without them keeps the expiry. 'dynamo delete'
-deletes a key of any type.`
+const lifetimeHelp = `With --ttl (time to live) or --expires, every change also resets when the whole
+key expires. A change without them keeps the expiry. 'dynamo delete' deletes a
+key of any type.`
 
 // typedJSON is a counter, a set or a map, or the result of its change. A node sends the content in this form.
 type typedJSON struct {
@@ -156,7 +156,7 @@ func newChange(typ, path, example string) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "change KEY [JSON|-]",
-		Short: "Make several changes of a " + typ + " in one step",
+		Short: "Make several changes to a " + typ + " in one step",
 		Long: `Make up to 10,000 changes in one step. JSON is as in the HTTP API:
 
   ` + example + `
@@ -179,7 +179,7 @@ func amountIn(cmd *cobra.Command, args []string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(args[0]), 10, 64)
 	if err != nil {
-		return 0, cli.Usagef(cmd, "the number is %q; it must be an integer of 64 bits, such as 5 or -5", args[0])
+		return 0, cli.Usagef(cmd, "the number is %q; it must be a 64-bit integer, such as 5 or -5", args[0])
 	}
 	return n, nil
 }

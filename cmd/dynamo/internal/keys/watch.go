@@ -53,8 +53,8 @@ func newWatch() *cobra.Command {
 changes, is deleted or expires, until you press Ctrl-C. That includes rows that
 arrive late, after a network partition. A row may be repeated, or skip values.
 
-If the node fails, hangs or is cut off from most replicas, the watch goes on at
-another one of --addr, or connects again. Where it cannot continue, it says so
+If the node fails, hangs or is cut off from most replicas, the watch fails over
+to another node in --addr, or reconnects. Where it cannot continue, it says so
 and prints all rows again. These messages go to standard error, so scripts
 should read --json.`,
 		Example: `  dynamo watch inbox/ada
@@ -63,7 +63,7 @@ should read --json.`,
 	}
 	w.Register(cmd, `print the lines of the node: {"reset":true}, rows as 'dynamo rows' does or with "deleted", and {"current":true,"cursor"}`)
 	cmd.Flags().String("prefix", "", "only sort keys that begin with this text")
-	cmd.Flags().String("cursor", "", "where to go on, from --json of an earlier watch with the same prefix")
+	cmd.Flags().String("cursor", "", "where to resume, from --json of an earlier watch with the same prefix")
 	cmd.Flags().BoolVar(&w.progress, "progress", false, `with --json, also print {"listed":true,"cursor"} after the first rows, and {"progress":true,"cursor"}`)
 	cmd.Flags().String("quorum", "", "strict: the first rows are those of a strict range; sloppy: those of one replica (default: the node's setting)")
 	cmd.Flags().Int("r", 0, "replicas that must answer for the first rows, if the quorum is strict (default: the node's setting)")
@@ -101,7 +101,7 @@ func (w *watcher) run(collection string) error {
 			w.moves++
 			continue
 		}
-		w.say("The connection is lost. Trying again.")
+		w.say("Connection lost. Trying again.")
 		select {
 		case <-ctx.Done():
 		case <-time.After(reconnectPause):
@@ -127,7 +127,7 @@ func (w *watcher) take(text []byte) error {
 	switch {
 	case line.Reset:
 		if w.begun || w.query.Has("cursor") {
-			w.say("The watch cannot continue where it was. All present rows follow.")
+			w.say("The watch cannot continue where it was. All current rows follow.")
 		}
 		w.query.Del("cursor")
 	case line.Cursor != "":

@@ -38,7 +38,7 @@ func newLock() *cobra.Command {
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock NAME, and run COMMAND. The lock is a guarded (linearizable)
 key with a TTL. It is renewed automatically while the command runs, and released
-when the command exits. The command finds the fencing token in
+when the command exits. The command receives the fencing token in
 DYNAMO_LOCK_TOKEN. Signals are passed on to the command.
 
 If the lock cannot be renewed, the command and its children get SIGTERM, and
@@ -123,7 +123,7 @@ func (l *locker) connect(ctx context.Context) (_ *client.Client, err error) {
 	if errors.Is(err, client.ErrTimeout) {
 		return nil, &cli.Error{
 			Code: cli.ExitUnreachable, Err: errors.New(detailOf(err)),
-			Hint: "Name the address of a node with --addr. If the nodes use TLS, set --tls-ca to their certificate authority.",
+			Hint: "Give the address of a node with --addr. If the nodes use TLS, set --tls-ca to their certificate authority.",
 		}
 	}
 	if err != nil {

@@ -39,13 +39,13 @@ func (s *Access) Register(cmd *cobra.Command) {
 func (s *Access) RegisterFiles(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.ca, "tls-ca", os.Getenv(cli.EnvPrefix+"TLS_CA"),
-		"file with the certificate authorities of the nodes; turns TLS on; DYNAMO_TLS_CA sets the default")
+		"file with the nodes' certificate authorities; turns TLS on; DYNAMO_TLS_CA sets the default")
 	f.StringVar(&s.cert, "tls-cert", os.Getenv(cli.EnvPrefix+"TLS_CERT"),
 		"file with a client certificate, if the nodes require one; DYNAMO_TLS_CERT sets the default")
 	f.StringVar(&s.key, "tls-key", os.Getenv(cli.EnvPrefix+"TLS_KEY"),
-		"file with the private key of the certificate; DYNAMO_TLS_KEY sets the default")
+		"file with the certificate's private key; DYNAMO_TLS_KEY sets the default")
 	f.StringVar(&s.credentialsFile, "credentials-file", os.Getenv(cli.EnvPrefix+"CREDENTIALS_FILE"),
-		"file with NAME:SECRET, if the cluster has users; DYNAMO_CREDENTIALS_FILE sets the default, and DYNAMO_CREDENTIALS can have the text itself")
+		"file with NAME:SECRET, if the cluster has users; DYNAMO_CREDENTIALS_FILE sets the default, and DYNAMO_CREDENTIALS can hold the text itself")
 }
 
 // HasTLS reports whether a file for TLS is named.

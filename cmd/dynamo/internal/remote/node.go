@@ -186,7 +186,7 @@ func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) err
 		}
 		hint := "Start the node, or name other nodes with --addr, separated by commas."
 		if len(n.Addrs) == 1 && r.Addr == cli.DefaultAddr && !n.Access.HasTLS() { // the user may have no cluster yet
-			hint = "Start a cluster with 'dynamo dev', or name the nodes of yours with --addr, separated by commas."
+			hint = "Start a cluster with 'dynamo dev', or name your cluster's nodes with --addr, separated by commas."
 		}
 		return &cli.Error{Code: cli.ExitUnreachable, Err: fmt.Errorf("no node answers at %s%s", r.Addr, why), Hint: hint}
 	}

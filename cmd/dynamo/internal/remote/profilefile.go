@@ -20,7 +20,7 @@ const (
 	// maxProfileBytes limits the size of a profile, which has some addresses and four paths.
 	maxProfileBytes = 64 << 10
 
-	profileHeader = "# Defaults for the commands that ask a cluster. 'dynamo profile --help' describes this file.\n"
+	profileHeader = "# Defaults for the commands that connect to a cluster. 'dynamo profile --help' describes this file.\n"
 )
 
 // Profile has defaults for the flags in ProfileFlags, by their names. It has paths of files, and no secrets.

@@ -30,7 +30,7 @@ type debugServer struct {
 func checkDebugAddr(cmd *cobra.Command, addr string) error {
 	if addr != "" && !credentials.IsLoopback(addr) {
 		return cli.Usagef(cmd, "debug-addr is %q; it must be host:port on loopback, such as 127.0.0.1:6060, "+
-			"because profiles must not be visible in the network", addr)
+			"because profiles must not be visible on the network", addr)
 	}
 	return nil
 }

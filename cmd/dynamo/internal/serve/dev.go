@@ -54,7 +54,7 @@ func newDev() *cobra.Command {
 		Short: "Run a cluster on this machine, in one process",
 		Long: `Run a cluster on this machine, in one process, until it is interrupted. Use it
 to try the database and to develop against it. The data is in memory. With
---data it is in a directory, and the next run with this directory uses it again.`,
+--data it is in a directory, and the next run with this directory reuses it.`,
 		Example: `  dynamo dev
   dynamo dev --nodes 5 --data ./dev-cluster`,
 		Args: cli.Arguments(0, 0),
@@ -62,7 +62,7 @@ to try the database and to develop against it. The data is in memory. With
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, fmt.Sprintf("number of nodes, 1 to %d", maxDevNodes))
-	cmd.Flags().StringVar(&d.data, "data", "", "directory for the data of the cluster")
+	cmd.Flags().StringVar(&d.data, "data", "", "directory for the cluster's data")
 	cmd.Flags().IntVar(&d.port, "port", 7171, "port of the first node; the others use the next ports; a free port replaces one that is in use")
 	d.log.Register(cmd)
 	return cmd

@@ -33,10 +33,10 @@ func newServe() *cobra.Command {
 		Short: "Run one node",
 		Long: `Run one node until it is interrupted.
 
-Without --join a new node forms a cluster of its own. With --join it joins the
+Without --join a new node forms its own cluster. With --join it joins the
 cluster of the nodes at these addresses, and waits until one of them answers.
 
-You can set each setting with a flag, an environment variable (DYNAMO_ID for
+You can give each setting as a flag, an environment variable (DYNAMO_ID for
 --id, DYNAMO_REQUEST_TIMEOUT for --request-timeout) or in a YAML file
 (request-timeout: 300ms). Flags override the environment, and the environment
 overrides the file. --print-config prints the resulting settings as such a file.`,
@@ -68,7 +68,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 		return err
 	}
 	if s.id == "" {
-		return cli.Usagef(cmd, "a node needs a name that stays the same over restarts; set --id, such as --id n1")
+		return cli.Usagef(cmd, "a node needs a name that stays the same across restarts; set --id, such as --id n1")
 	}
 	debug, err := listenDebug(cmd, s.debug)
 	if err != nil {

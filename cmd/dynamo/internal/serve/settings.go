@@ -44,7 +44,7 @@ func (s *nodeSettings) register(cmd *cobra.Command) {
 	}
 	s.log.Register(cmd)
 	flags.StringVar(&s.debug, "debug-addr", "", "host:port on loopback for /debug/pprof; empty means off")
-	flags.StringVar(&s.file, "config", "", "YAML file with settings, which have the names of the flags")
+	flags.StringVar(&s.file, "config", "", "YAML file with settings, named after the flags")
 	flags.BoolVar(&s.print, "print-config", false, "print the resulting settings as YAML and exit")
 }
 
@@ -200,7 +200,7 @@ func (s *nodeSettings) apply(flags *pflag.FlagSet, values []setting) error {
 		case errors.Is(v.err, errNested):
 			faults = append(faults, v.errorf("%s: %w", v.name, v.err))
 		case f == nil || slices.Contains(commandOnly(), v.name):
-			faults = append(faults, v.errorf("there is no setting %q; settings have the names of the flags of 'dynamo serve'", v.name))
+			faults = append(faults, v.errorf("there is no setting %q; settings are named after the flags of 'dynamo serve'", v.name))
 		case !f.Changed: // only the command line sets this
 			if err := set(f, v); err != nil {
 				faults = append(faults, v.errorf("%w", err))

@@ -90,7 +90,7 @@ func TestFaultsOfFileAndEnvironment(t *testing.T) {
 	}{
 		{"unknown settings", "reqest-timeout: 1s\nprint-config: true\n", "", []string{`"reqest-timeout"`, `"print-config"`}},
 		{"several faults", "n: three\nrequest-timeout: 5\nlayout-auto: perhaps\n", "", []string{
-			`n is "three"; it must be an integer`, `request-timeout is "5"; it must be a time with a unit, such as 300ms, 2s or 1m`,
+			`n is "three"; it must be an integer`, `request-timeout is "5"; it must be a duration with a unit, such as 300ms, 2s or 1m`,
 			`layout-auto is "perhaps"; it must be true or false`,
 		}},
 		{"no value", "r: 1\nn:\n", "", []string{"line 2: n: the value is missing"}},
@@ -103,7 +103,7 @@ func TestFaultsOfFileAndEnvironment(t *testing.T) {
 		{"no YAML below", "r: 1\njoin: [::1:7171]\n", "", []string{"line 2"}},
 		{"no colon", "id n1\n", "", []string{"line 1: a setting must begin with its name, a colon and a space"}},
 		{"a list", "- n: 1\n", "", []string{"which has lines such as 'request-timeout: 300ms'", "line 1"}},
-		{"a setting twice", "n: 1\nr: 1\nn: 2\n", "", []string{"line 3: n: this setting is already in line 1"}},
+		{"a setting twice", "n: 1\nr: 1\nn: 2\n", "", []string{"line 3: n: this setting is already on line 1"}},
 		{"a tab at the begin", "\tn: 1\n", "", []string{"line 1: the line begins with a tab"}},
 		{"a tab below", "n: 1\njoin:\n- a:1\n\t- b:2\n", "", []string{"line 4: the line begins with a tab"}},
 		{"two documents", "n: 1\n---\nr: 1\n", "", []string{"line 3: a second document"}},
@@ -316,7 +316,7 @@ func TestCutSettings(t *testing.T) {
 			t.Error(err)
 		}
 		cut, _, _ := strings.Cut(whole, "tls-cert:")
-		if _, err := readFile(writeConfig(t, cut)); err == nil || !strings.Contains(err.Error(), "the file is cut off") {
+		if _, err := readFile(writeConfig(t, cut)); err == nil || !strings.Contains(err.Error(), "the file is truncated") {
 			t.Errorf("a file without its end: %v", err)
 		}
 	}

@@ -172,7 +172,7 @@ func settingsOf(root *yamlv3.Node) []setting {
 		s := setting{name: root.Content[i].Value, line: root.Content[i].Line}
 		s.err = s.take(root.Content[i+1])
 		if before, ok := lines[s.name]; ok {
-			s.err = fmt.Errorf("this setting is already in line %d", before)
+			s.err = fmt.Errorf("this setting is already on line %d", before)
 		}
 		lines[s.name] = s.line
 		settings = append(settings, s)
@@ -210,7 +210,7 @@ func textOf(value *yamlv3.Node) (string, error) {
 	case value.Kind == yamlv3.SequenceNode:
 		return "", errors.New("a list in a list is not supported")
 	case isNull(value):
-		return "", errors.New(`the value is missing; remove the line to use the default, or write "" for an empty text`)
+		return "", errors.New(`the value is missing; remove the line to use the default, or write "" for an empty string`)
 	case value.ShortTag() == "!!binary": // --print-config prints a path that is not UTF-8 like this
 		text, err := base64.StdEncoding.DecodeString(value.Value)
 		return string(text), err

@@ -206,9 +206,9 @@ func (jn *Joiner) describeCandidates() (text string, enough bool) {
 	}
 	switch {
 	case len(heard) == 0:
-		return fmt.Sprintf("other new nodes, to form a cluster of at least %d with them; it hears none", jn.cfg.Expect), false
+		return fmt.Sprintf("other new nodes, to form a cluster of at least %d with them; it has found none", jn.cfg.Expect), false
 	case len(heard)+1 < jn.cfg.Expect:
-		return fmt.Sprintf("more new nodes, to form a cluster of at least %d with them; it hears only %s", jn.cfg.Expect, listSome(heard)), false
+		return fmt.Sprintf("more new nodes, to form a cluster of at least %d with them; it has found only %s", jn.cfg.Expect, listSome(heard)), false
 	case heard[0] < string(jn.roster.Self.ID):
 		return fmt.Sprintf("node %s to form the cluster", heard[0]), true
 	}
@@ -223,7 +223,7 @@ func (jn *Joiner) DescribeForming() string {
 	case len(missing) == 0:
 		return fmt.Sprintf("node %s to confirm that the cluster has all its first nodes", founder)
 	case slices.Contains(missing, string(founder)):
-		return fmt.Sprintf("node %s, which forms the cluster; if it is lost for good, start the other new nodes with empty data directories", founder)
+		return fmt.Sprintf("node %s, which forms the cluster; if it is permanently lost, start the other new nodes with empty data directories", founder)
 	}
 	return fmt.Sprintf("%s to join the cluster; it serves requests when all its first nodes have joined", listSome(missing))
 }

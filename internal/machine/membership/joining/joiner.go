@@ -160,7 +160,7 @@ func (jn *Joiner) refusalReason(e *core.Envelope, state *core.GossipState) strin
 	}
 	for _, rec := range state.Members {
 		if rec.ID == jn.roster.Self.ID {
-			return fmt.Sprintf("node ID %s is already used by the live node at %s; give this node another ID, stop the other node, or wait some seconds if it has stopped", rec.ID, rec.Addr)
+			return fmt.Sprintf("node ID %s is already used by the live node at %s; give this node another ID, stop the other node, or wait a few seconds if it has stopped", rec.ID, rec.Addr)
 		}
 	}
 	return fmt.Sprintf("node %s admits no more members; a cluster has at most %d", e.From, id.MaxMembers)

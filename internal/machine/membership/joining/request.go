@@ -51,7 +51,7 @@ func (jn *Joiner) checkJoin(j *core.Request) (core.Code, string) {
 	case len(jn.seeds)+len(j.Seeds) > gossip.MaxSeeds:
 		return core.CodeRefused, fmt.Sprintf("%d seeds, with the earlier ones; at most %d are allowed", len(jn.seeds)+len(j.Seeds), gossip.MaxSeeds)
 	case len(jn.joins) >= maxJoins:
-		return core.CodeOverloaded, fmt.Sprintf("%d join requests are waiting already; try again when one has ended", len(jn.joins))
+		return core.CodeOverloaded, fmt.Sprintf("%d join requests are already waiting; try again when one has finished", len(jn.joins))
 	}
 	return core.CodeOK, ""
 }

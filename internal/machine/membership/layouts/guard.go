@@ -25,7 +25,7 @@ func GuardedWaits(st *core.ClusterStatus) (all []core.Wait) {
 		case g.Lost > 0 && !st.Guard.Forced:
 			all = append(all, core.Wait{Node: n, Why: "it cannot copy guarded keys, because too many disks of their owners are lost"})
 		default:
-			all = append(all, core.Wait{Node: n, Why: "it copies guarded keys"})
+			all = append(all, core.Wait{Node: n, Why: "it is copying guarded keys"})
 		}
 	}
 	if len(all) == 0 {
@@ -63,7 +63,7 @@ func deciders(st *core.ClusterStatus) []core.Wait {
 		switch m := st.Member(member.ID); {
 		case m == nil:
 		case m.Status == core.Alive:
-			alive = append(alive, core.Wait{Node: m.ID, Why: "it decides on the next owners of guarded keys"})
+			alive = append(alive, core.Wait{Node: m.ID, Why: "it is deciding on the next owners of guarded keys"})
 		default:
 			silent = append(silent, core.Wait{Node: m.ID, Why: "it does not answer, and must agree on the next owners of guarded keys"})
 		}
@@ -132,13 +132,13 @@ func missingVotes(st *core.ClusterStatus, owners []decision.Disk, n id.Node, for
 		switch m := st.Member(d.Node); {
 		case d.Node == n:
 		case m == nil || m.State == core.Left:
-			reasons = append(reasons, fmt.Sprintf("%s is no owner any more", d.Node))
+			reasons = append(reasons, fmt.Sprintf("%s is no longer an owner", d.Node))
 		case !st.HasDisk(d):
 			reasons = append(reasons, fmt.Sprintf("%s has not copied them to its new disk", d.Node))
 		case m.Status != core.Alive:
 			reasons = append(reasons, fmt.Sprintf("%s does not answer", d.Node))
 		case forGood && (m.State == core.Leaving || st.Decisions.IsLeaving(m.Disk())):
-			reasons = append(reasons, fmt.Sprintf("%s leaves too", d.Node))
+			reasons = append(reasons, fmt.Sprintf("%s is leaving too", d.Node))
 		}
 	}
 	switch {

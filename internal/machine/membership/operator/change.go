@@ -117,17 +117,17 @@ func (a *applier) find(n id.Node) (core.MemberStatus, bool) {
 // leave makes a node give away its partitions: to one other node, or to all.
 func (a *applier) leave(n, replacement id.Node) {
 	if a.isRemovedNode(n) {
-		a.note("%s is no member any more", n)
+		a.note("%s is no longer a member", n)
 		return
 	}
 	m, ok := a.find(n)
 	switch {
 	case !ok:
 	case a.state.IsLeaving(m.Disk()) && replacement == "":
-		a.note("%s is leaving already", n)
+		a.note("%s is already leaving", n)
 	case m.Status != core.Alive:
 		advice := Advice(a.st)
-		a.refuse("%s does not answer, so it cannot give its data to others; %s", n, advice.ForDead(string(n)))
+		a.refuse("%s does not answer, so it cannot hand over its data; %s", n, advice.ForDead(string(n)))
 	case replacement == "" && a.countStaying(n) == 0:
 		a.refuse("%s is the last node; its data would be lost", n)
 	default:
@@ -181,7 +181,7 @@ func (a *applier) remove() {
 	}
 	for _, n := range a.change.Nodes {
 		if a.isRemovedNode(n) {
-			a.note("%s is no member any more", n)
+			a.note("%s is no longer a member", n)
 			continue
 		}
 		m, ok := a.find(n)
@@ -245,7 +245,7 @@ func (a *applier) mayLose() bool {
 	}
 	text := fmt.Sprintf("%d partitions lose up to %d of their copies, so some acknowledged writes may be lost", partitions, worst)
 	if !a.change.Force {
-		a.refuse("%s%s; start the missing nodes again, or use --force if they are lost for good", text, a.describeUnfilled())
+		a.refuse("%s%s; start the missing nodes again, or use --force if they are permanently lost", text, a.describeUnfilled())
 		return false
 	}
 	a.note("%s", text)
@@ -263,7 +263,7 @@ func (a *applier) describeUnfilled() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (a new disk is no copy until it is filled: %s)", strings.Join(names, ", "))
+	return fmt.Sprintf(" (a new disk does not count as a copy until it is filled: %s)", strings.Join(names, ", "))
 }
 
 // isLost reports whether an owner was removed, does not answer, or is not filled.
@@ -284,7 +284,7 @@ func (a *applier) isLost(n id.Node) bool {
 // replace gives the partitions of one node to another one, which must have none.
 func (a *applier) replace(old, replacement id.Node) {
 	if l, ok := a.state.FindLeaving(old); ok && l.Replacement == replacement {
-		a.note("%s is being replaced by %s already", old, replacement)
+		a.note("%s is already being replaced by %s", old, replacement)
 		return
 	}
 	from, ok := a.find(old)
@@ -363,7 +363,7 @@ func (a *applier) cancel() {
 		return
 	}
 	if a.getsFirstCopies() {
-		a.refuse("this datacentre gets its first copies, and has no earlier owners to go back to; wait until 'dynamo status' shows the layout as stable")
+		a.refuse("this datacentre is getting its first copies, and has no earlier owners to go back to; wait until 'dynamo status' shows the layout as stable")
 		return
 	}
 	before := a.state
@@ -397,7 +397,7 @@ func (a *applier) cancel() {
 	}
 	switch {
 	case a.state.Equal(&before):
-		a.note("there is nothing to cancel: no node leaves, and the layout does not change")
+		a.note("there is nothing to cancel: no node is leaving, and the layout is not changing")
 	case a.state.Cancelled != before.Cancelled && layouts.IsWanted(a.layout, layouts.WantedByStatus(a.st, &a.state, stable), &a.state):
 		// The operator would get "ok", and the copying would only begin again from the start.
 		a.refuse("the same change would begin again, because cancelling does not undo a removal, a node's weight or zone, or the copies of a datacentre; " +

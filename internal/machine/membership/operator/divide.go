@@ -22,7 +22,7 @@ func (a *applier) setCopies() {
 	for i, c := range all {
 		switch {
 		case c.Datacentre == "":
-			a.refuse("a datacentre has no name; write for example eu=3,us=3")
+			a.refuse("a datacentre has no name; write, for example, eu=3,us=3")
 		case len(c.Datacentre) > maxDatacentreBytes:
 			a.refuse("the name of datacentre %.20s… has %d bytes; at most %d are allowed", c.Datacentre, len(c.Datacentre), maxDatacentreBytes)
 		case !utf8.ValidString(c.Datacentre):
@@ -61,7 +61,7 @@ func (a *applier) setCopiesOf(c core.Copies) {
 	case has && copies != c.Replicas:
 		a.refuse("the nodes of %s decide on its copies; ask one of them", c.Datacentre)
 	case has:
-		a.note("%s has its own copies already", c.Datacentre)
+		a.note("%s already has its own copies", c.Datacentre)
 	default:
 		a.state = a.state.WithDatacentre(decision.Datacentre{Name: c.Datacentre, Replicas: c.Replicas, Quorums: ring.Majority(c.Replicas)})
 		if n := a.countIn(c.Datacentre); n < c.Replicas {
@@ -151,7 +151,7 @@ func (a *applier) removeDatacentre(name string) {
 	}
 	switch {
 	case lost == nil && !planned && a.isRemovedDatacentre(name):
-		a.note("%s is removed already", name)
+		a.note("%s has already been removed", name)
 		return
 	case lost == nil && !planned:
 		a.refuse("there is no datacentre %s with its own copies", name)
@@ -160,7 +160,7 @@ func (a *applier) removeDatacentre(name string) {
 		a.refuse("%s", nodestatus.ForDrainedDatacentre(name))
 		return
 	case !a.change.Force && (lost != nil || len(a.state.Removed) > before):
-		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are lost for good", name)
+		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are permanently lost", name)
 		return
 	case lost != nil:
 		a.state = a.state.WithRemovedDatacentre(decision.RemovedDatacentre{ID: lost.ID, Name: name})

@@ -14,7 +14,7 @@ func (a *applier) drain(datacentre string) {
 	case datacentre != a.state.Home:
 		a.refuseOtherDrain(datacentre)
 	case a.state.Drain != 0:
-		a.note("%s is leaving already", datacentre)
+		a.note("%s is already leaving", datacentre)
 	case obstacle != "":
 		a.refuse("%s", obstacle)
 	default:
@@ -32,7 +32,7 @@ func (a *applier) refuseOtherDrain(datacentre string) {
 	}
 	i := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == dc.ID && m.Status == core.Alive })
 	if i < 0 {
-		a.refuse("no node of %s answers, so it cannot be drained; repair the link or start its nodes, or use 'dynamo remove --datacentre %[1]s --force' if it is lost for good", datacentre)
+		a.refuse("no node of %s answers, so it cannot be drained; repair the link or start its nodes, or use 'dynamo remove --datacentre %[1]s --force' if it is permanently lost", datacentre)
 		return
 	}
 	a.refuse("the nodes of %s decide whether it leaves; ask one of them, for example at %s", datacentre, a.st.Members[i].Addr)

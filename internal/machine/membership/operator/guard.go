@@ -28,10 +28,10 @@ func (a *applier) acceptGuardedLoss() {
 	case !g.IsChanging() || !g.Live[0].Equal(a.st.Guard.Live[0]) || g.Name.Number == decision.MaxGuardNumber:
 		a.refuse("the next owners of the guarded keys are not decided yet; try again in a moment")
 	case g.Forced:
-		a.note("the loss is accepted already; the new owners copy what is left")
+		a.note("the loss has already been accepted; the new owners are copying what is left")
 	default:
 		a.state.Guard = decision.NewGuard(g.Name.Number+1, true, g.Live...)
-		a.note("the guarded keys of %d partitions go on with what is left of them; versions still grow", lost)
+		a.note("the guarded keys of %d partitions continue with the remaining data; versions keep increasing", lost)
 	}
 }
 
@@ -60,7 +60,7 @@ func (a *applier) mayLoseGuarded() bool {
 	}
 	text := fmt.Sprintf("the guarded keys of %d partitions lose too many disks, and stay unavailable until you accept the loss", lost)
 	if !a.change.Force {
-		a.refuse("%s; start the missing nodes again, or use --force if they are lost for good", text)
+		a.refuse("%s; start the missing nodes again, or use --force if they are permanently lost", text)
 		return false
 	}
 	a.note("%s", text)
@@ -73,7 +73,7 @@ func (a *applier) noteCut(n id.Node) {
 		s := &a.st.OtherDatacentres[i]
 		answers := slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == s.ID && m.Status != core.Dead })
 		if !answers && a.st.Guard.Has(n) {
-			a.note("%s does not answer, so %s may leave before its guarded keys have moved; if %[1]s is lost for good, remove it first, "+
+			a.note("%s does not answer, so %s may leave before its guarded keys have moved; if %[1]s is permanently lost, remove it first, "+
 				"or these keys may be lost", s.Name(), n)
 		}
 	}

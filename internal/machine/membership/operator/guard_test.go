@@ -62,7 +62,7 @@ func TestWaitsForGuardedKeys(t *testing.T) {
 	leaves := guarded(t, "aaaa")
 	leaves.Layouts.Live = []*ring.Layout{layoutOf(t, leaves.Layouts.Newest(), 3, "n1", "n2", "n3")}
 	leaves.Decisions = leaves.Decisions.WithLeaving(decision.Leaving{Disk: leaves.Member("n4").Disk()})
-	const decides = "n1: it decides on the next owners of guarded keys"
+	const decides = "n1: it is deciding on the next owners of guarded keys"
 	for name, c := range map[string]struct {
 		st   *core.ClusterStatus
 		want []string
@@ -72,10 +72,10 @@ func TestWaitsForGuardedKeys(t *testing.T) {
 		"a new disk":               {renewed(guarded(t, "aaa"), "n3"), []string{decides}},
 		"a datacentre was removed": {withoutUS, []string{decides}},
 		"a node leaves":            {leaves, []string{"n4: it votes on guarded keys until they have moved", decides}},
-		"a disk copies":            {changing(renewed(guarded(t, "aaa"), "n3")), []string{"n3: it copies guarded keys"}},
+		"a disk copies":            {changing(renewed(guarded(t, "aaa"), "n3")), []string{"n3: it is copying guarded keys"}},
 		"a source is dead": {
 			changing(renewed(guarded(t, "ada"), "n3")),
-			[]string{"n3: it copies guarded keys", "n2: it does not answer, and has guarded keys that others must copy"},
+			[]string{"n3: it is copying guarded keys", "n2: it does not answer, and has guarded keys that others must copy"},
 		},
 		"too many disks are lost": {
 			changing(renewed(guarded(t, "ada"), "n2", "n3")),
@@ -118,7 +118,7 @@ func TestGuardedKeysLimitChanges(t *testing.T) {
 			"", "the guarded keys of 16 partitions lose too many disks",
 		},
 		"a node leaves during a cut": {
-			guarded(t, "aaaa", "ddd"), core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n2"}}, "", "if us is lost for good, remove it first",
+			guarded(t, "aaaa", "ddd"), core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n2"}}, "", "if us is permanently lost, remove it first",
 		},
 	} {
 		_, notes, refusal := operator.Apply(c.st, 0, &c.change, c.st.Decisions)

@@ -47,7 +47,7 @@ func (a *applier) voterLossBlocker() string {
 	switch {
 	case len(silent) > 0:
 		return "these members do not answer, and may know of further voters: " + strings.Join(silent, ", ") +
-			"; start them, or use 'dynamo remove --force' with all that are lost for good"
+			"; start them, or use 'dynamo remove --force' with all that are permanently lost"
 	case !a.change.Force:
 		return "all voters that this node knows have lost their disks; if the cluster has members that this node does not know, " +
 			"accepting the loss creates a second cluster, which lacks their keys and grants their locks again; " +

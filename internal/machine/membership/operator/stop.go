@@ -43,7 +43,7 @@ func (a *applier) stop(n id.Node) {
 	case a.st.Layouts.Phase != core.PhaseDone:
 		a.refuse("partitions are being copied to new owners; wait until the layout is stable")
 	case !m.Delivered:
-		a.refuse("%s stores writes that other nodes have missed, and may be the only one that has them; wait until the others have got them", n)
+		a.refuse("%s stores writes that other nodes have missed, and may be the only one that has them; wait until the others have received them", n)
 	case !a.hasQuorumsWithout(n), !a.hasMajoritiesWithout(n), !a.hasCompared(&m):
 	default:
 		a.state.Stop = permission

@@ -113,7 +113,7 @@ const mayHaveHints = "its hints may have the only copy of writes that were on a 
 func (w *waits) unsynced(m *core.MemberStatus) {
 	switch layouts.ChangeOf(w.st).Needs(m.ID) {
 	case layouts.NeedsOwner:
-		doing := "it copies its partitions"
+		doing := "it is copying its partitions"
 		if m.ID == w.st.Self && w.st.Pulls > 0 {
 			doing = fmt.Sprintf("it has copied %d of %d partitions", w.st.Pulls-w.st.PullsLeft, w.st.Pulls)
 		}
@@ -154,7 +154,7 @@ func (w *waits) filling(l *ring.Layout) bool {
 	})
 	for _, d := range dc.Founders {
 		if m := w.st.Member(d.Node); m != nil {
-			w.add(m, "it copies its first data from this datacentre", "has not copied its first data from this datacentre")
+			w.add(m, "it is copying its first data from this datacentre", "has not copied its first data from this datacentre")
 		}
 	}
 	return ok
@@ -221,7 +221,7 @@ func (w *waits) moving(old *ring.Layout) {
 	stamp := w.st.Layouts.Stamp()
 	for _, m := range w.members(old) {
 		if m.Stamp.Older(stamp) && layouts.ChangeOf(w.st).Involves(m.ID) {
-			w.add(m, "it still answers reads by the old layout", "may still answer reads by the old layout")
+			w.add(m, "it still answers reads using the old layout", "may still answer reads using the old layout")
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (w *waits) describeRest() string {
 		rest = append(rest, fmt.Sprintf("%d keys with writes that %s missed", n, strings.Join(targets, ", ")))
 	}
 	if len(rest) == 0 {
-		return "it checks whether it stores anything for other nodes"
+		return "it is checking whether it stores anything for other nodes"
 	}
 	return "it still stores " + strings.Join(rest, ", and ")
 }

@@ -87,7 +87,7 @@ func TestWaits(t *testing.T) {
 				st.Members[0].Synced = ring.Name{}
 			},
 			[]core.Wait{
-				{Node: "n1", Why: "it copies its partitions"},
+				{Node: "n1", Why: "it is copying its partitions"},
 				{Node: "n3", Why: "it does not answer, and has writes that others must copy"},
 				{Node: "n4", Why: "it does not answer, and has writes that others must copy"},
 			},
@@ -98,7 +98,7 @@ func TestWaits(t *testing.T) {
 				sync(st)
 				st.Members[0].Synced, st.Members = ring.Name{}, st.Members[:3]
 			},
-			[]core.Wait{{Node: "n1", Why: "it copies its partitions"}},
+			[]core.Wait{{Node: "n1", Why: "it is copying its partitions"}},
 		},
 		"too few voters": {
 			copying,
@@ -124,8 +124,8 @@ func TestWaits(t *testing.T) {
 				die(st, 3)
 			},
 			[]core.Wait{
-				{Node: "n2", Why: "it still answers reads by the old layout"},
-				{Node: "n4", Why: "it does not answer, and may still answer reads by the old layout"},
+				{Node: "n2", Why: "it still answers reads using the old layout"},
+				{Node: "n4", Why: "it does not answer, and may still answer reads using the old layout"},
 			},
 		},
 		"a node that leaves has hints": {

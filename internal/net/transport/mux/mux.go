@@ -256,7 +256,7 @@ func (m *Mux) route(c net.Conn, silent *list.Element, only *listener) {
 		if certs.IsRefusal(err) && m.refusedLog.Due() {
 			message := "connection refused because of its certificate or because it has no TLS"
 			if certs.IsRefusedByOther(err) {
-				message = "a client or peer refuses the certificate of this node"
+				message = "a client or peer refuses this node's certificate"
 			}
 			m.logger.Warn(message, "from", c.RemoteAddr().String(), "error", err)
 		}
@@ -282,7 +282,7 @@ func (m *Mux) logClosed() {
 		return
 	}
 	c := m.Connections()
-	m.logger.Warn("idle connections closed for new ones; look for clients that leak connections, or raise max-connections and the limit of open files",
+	m.logger.Warn("idle connections closed for new ones; look for clients that leak connections, or raise max-connections and the open file limit",
 		"clients", c.Open, "limit", c.Limit, "closed", c.Closed)
 }
 

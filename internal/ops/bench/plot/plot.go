@@ -139,7 +139,7 @@ func (d *drawing) drawRates(lines []series) {
 	for v := 0.0; v <= top+step/1000; v += step {
 		d.drawLevel(v, y)
 	}
-	d.drawSeries(ratesTop, "throughput, operations a second", lines, y)
+	d.drawSeries(ratesTop, "throughput, operations per second", lines, y)
 }
 
 // drawLevel draws the grid line and the label of a value. y returns the vertical position of a value.

@@ -64,7 +64,7 @@ func TestImage(t *testing.T) {
 	})
 	all := strings.Join(texts(t, image), "|")
 	for _, want := range []string{
-		`a <"title"> & more`, "n3 killed", "n3 serves", "seconds since the start of the run", "operations a second", "milliseconds",
+		`a <"title"> & more`, "n3 killed", "n3 serves", "seconds since the start of the run", "operations per second", "milliseconds",
 		"|operations|", "|errors|", "|p50|", "|p99|", "|p99.9|", "|1000|", "|0.5|",
 	} {
 		if !strings.Contains("|"+all+"|", want) {

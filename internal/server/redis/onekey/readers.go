@@ -40,7 +40,7 @@ func Readers() []Reader {
 		{"get", 2, types.Value, Whole, get, "the value of a key"},
 		{"mget", -2, types.None, KeyList, get, "the values of several keys"},
 		{"strlen", 2, types.Value, Whole, strlen, "the length of a value"},
-		{"getrange", 4, types.Value, Range, getrange, "a part of a value"},
+		{"getrange", 4, types.Value, Range, getrange, "part of a value"},
 		{"substr", 4, types.Value, Range, getrange, "GETRANGE"},
 
 		{"exists", -2, types.None, KeyCount, nil, "the number of keys that exist"},
@@ -52,7 +52,7 @@ func Readers() []Reader {
 		{"pexpiretime", 2, types.None, Expiry, ttl(syntax.UnixMilliseconds), "when a value expires"},
 
 		{"hget", 3, types.Map, Named, hget, "the value of a field"},
-		{"hmget", -3, types.Map, Named, eachName(hget), "the values of some fields"},
+		{"hmget", -3, types.Map, Named, eachName(hget), "the values of the given fields"},
 		{"hgetall", 2, types.Map, Whole, hgetall, "all fields with their values"},
 		{"hkeys", 2, types.Map, Whole, hkeys, "the names of all fields"},
 		{"hvals", 2, types.Map, Whole, hvals, "the values of all fields"},
@@ -63,7 +63,7 @@ func Readers() []Reader {
 
 		{"smembers", 2, types.Set, Whole, smembers, "all members of a set"},
 		{"sismember", 3, types.Set, Named, hasField, "whether a set has a member"},
-		{"smismember", -3, types.Set, Named, eachName(hasField), "whether a set has each of some members"},
+		{"smismember", -3, types.Set, Named, eachName(hasField), "whether a set has each of the given members"},
 		{"scard", 2, types.Set, Whole, size, "the number of members"},
 		{"sscan", -3, types.Set, Scan, scan(writeNames), "all members of a set in one reply; with MATCH"},
 	}

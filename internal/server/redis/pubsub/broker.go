@@ -247,7 +247,7 @@ func (b *Broker) receive(ctx context.Context) {
 			continue
 		case afterGap:
 			if n := b.dropOlderThan(m.Quiet); n > 0 {
-				b.logger.Warn("subscribers closed because published messages of a peer were lost", "peer", e.From, "subscribers", n)
+				b.logger.Warn("subscribers closed because messages published by a peer were lost", "peer", e.From, "subscribers", n)
 			}
 		case inOrder:
 		}

@@ -37,8 +37,8 @@ func (r Reason) Info() Info {
 	const noHelp = "; no database or setting helps"
 	return [reasons]Info{
 		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; use database 1 (redis://host:port/1)"},
-		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; use database 1, or --redis-conditions local if it is no lock"},
-		Flush:           {"flush", "database", "the databases 0 and 1 cannot be flushed; keep the cache in one of the databases 2 to 15"},
+		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; use database 1, or --redis-conditions local if it is not a lock"},
+		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15"},
 		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},

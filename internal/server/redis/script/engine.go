@@ -32,7 +32,7 @@ const (
 	maxScripts     = 1000
 	maxCachedBytes = 2 << 20
 
-	errBusy = "TRYAGAIN the node runs too many scripts; nothing was written"
+	errBusy = "TRYAGAIN the node is running too many scripts; nothing was written"
 )
 
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.

@@ -57,7 +57,7 @@ func (r *run) toReply(l *lua.State, v lua.Value, depth int) (reply onekey.Reply)
 		}
 	case *lua.Table:
 		if depth >= maxNesting {
-			l.Stop("the tables in the reply of the script are nested in more than %d levels", maxNesting)
+			l.Stop("the tables in the reply of the script are nested more than %d levels deep", maxNesting)
 		}
 		reply = r.tableReply(l, v, depth+1)
 	}

@@ -54,7 +54,7 @@ func Writers() []*Writer {
 		{"pexpire", -3, Expire, hides, parseExpire(Milliseconds), "sets when a value expires"},
 		{"expireat", -3, Expire, hides, parseExpire(UnixSeconds), "sets when a value expires"},
 		{"pexpireat", -3, Expire, hides, parseExpire(UnixMilliseconds), "sets when a value expires"},
-		{"persist", 2, Persist, hides, parseOperands, "keeps a value for ever"},
+		{"persist", 2, Persist, hides, parseOperands, "removes a value's TTL"},
 
 		{"incr", 2, Add, shows, parseFixedNumber(1), "adds 1 to a number"},
 		{"decr", 2, Add, shows, parseFixedNumber(-1), "subtracts 1 from a number"},
@@ -74,7 +74,7 @@ func Writers() []*Writer {
 
 // MSet returns the command MSET, on which MSETNX builds.
 func MSet() *Writer {
-	return &Writer{Name: "mset", Arity: -3, Kind: StoreEach, parse: parseMSet, About: "writes several keys, each on its own"}
+	return &Writer{Name: "mset", Arity: -3, Kind: StoreEach, parse: parseMSet, About: "writes several keys, each independently"}
 }
 
 // Parse parses the arguments that follow the first key. The caller has checked the arity.

@@ -112,6 +112,6 @@ func (s *State) setOption(setting *option, allowed ...option) {
 
 func (s *State) checkJSONDepth(depth int) {
 	if depth > maxJSONDepth {
-		s.Stop("the JSON of the script is nested in more than %d levels", maxJSONDepth)
+		s.Stop("the JSON of the script is nested more than %d levels deep", maxJSONDepth)
 	}
 }
