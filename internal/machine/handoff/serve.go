@@ -64,7 +64,7 @@ func hintList(m *core.Pull) *core.List {
 
 // chunkLimit returns the size of the next chunk of replicas.
 func (s server) chunkLimit() core.Limit {
-	return core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, s.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
+	return core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: max(chunkBytes, min(s.pool.BytesIn(chunkRateTime), s.config.pullShare(maxChunkBytes)))}
 }
 
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The
