@@ -236,7 +236,7 @@ sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with gua
 	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: restarts
-restarts: ## simulate every order in which up to four machines can restart, in 10 minutes
+restarts: ## simulate every order in which up to four machines can restart, in about 7 minutes
 	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestRestarts$$' -restarts.match=. -restarts.seed=$(SEED) -timeout 1h -v
 
 # The flags for a build with the seeded bugs. A target that uses them depends on bug-overlay.
@@ -249,7 +249,9 @@ bug-overlay: ## write the seeded bugs into bin/bugs, for go test -tags simbugs -
 .PHONY: sim-bugs
 sim-bugs: bug-overlay sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -vet=off $(WITH_BUGS) ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/removal ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@rm -f bin/bugs/log
+	@DYNAMO_BUG_LOG=$(CURDIR)/bin/bugs/log $(GO) test -count=1 -vet=off $(WITH_BUGS) ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/removal ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) run ./internal/testkit/bugedit/overlay check bin/bugs/log
 
 # The tests in the packages of the machines that play a scenario, with its rule and without it.
 SCENARIOS := Scenario|NeedTheir|RemovalOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell

@@ -96,7 +96,7 @@ type Config struct {
 	// locks: databases between 2 and 15, each with one size of at least 1MB, such as
 	// 2=10GiB,3=500MiB; if empty, nothing is evicted.
 	CacheLimit string
-	// Time Period in which the node reads and checks all stored data once, between 1m and 8760h, or 0
+	// Period in which the node reads and checks all stored data once, between 1m and 8760h, or 0
 	// (off) (default 168h0m0s).
 	//
 	// This finds damage on the disk before anybody reads it. The other owners replace the lost

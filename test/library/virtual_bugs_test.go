@@ -19,8 +19,8 @@ func TestVirtualBlackoutsNeedTheirRules(t *testing.T) {
 		promise string
 	}{
 		{bug.None, ""},
-		{bug.SkipFsyncWait, "no lost write"},
-		{bug.ContextCoversUnseen, "contexts"},
+		{"skip-fsync-wait", "no lost write"},
+		{"context-covers-unseen", "contexts"},
 	} {
 		bug.Set(test.bug)
 		caught := false

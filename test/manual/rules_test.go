@@ -10,7 +10,7 @@ import (
 
 // TestSeededBugsHaveRules checks that the safety rules in the READMEs of the packages name each seeded bug, and no others.
 func TestSeededBugsHaveRules(t *testing.T) {
-	declared := matchesIn(t, "internal/testkit/bug/bug.go", `Bug = "(.+)"`)
+	declared := matchesIn(t, "internal/testkit/bugedit/bugs/*.yaml", `(?m)^- name: (.+)`)
 	named := matchesIn(t, "internal/*/*/README.md", "bug `([a-z-]+)`")
 	for _, name := range declared {
 		if !slices.Contains(named, name) {

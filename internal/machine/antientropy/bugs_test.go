@@ -10,7 +10,7 @@ import (
 
 func TestCellsNeedTheirCheck(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
-	bug.Set(bug.LocateUnchecked)
+	bug.Set("locate-unchecked")
 	if repairsCrowdedCells(t) {
 		t.Error("all keys were repaired in spite of the bug")
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -210,9 +209,9 @@ func lostDelivery(t *testing.T) string {
 
 func hintScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "stale-hint-ack", Bug: bug.StaleHintAck, Run: staleAcknowledgement},
-		{Name: "lost-delivery", Bug: bug.HintWithoutAck, Run: lostDelivery},
-		{Name: "large-row", Bug: bug.LargeRowAsKey, Run: largeRow},
+		{Name: "stale-hint-ack", Bug: "stale-hint-ack", Run: staleAcknowledgement},
+		{Name: "lost-delivery", Bug: "hint-without-ack", Run: lostDelivery},
+		{Name: "large-row", Bug: "large-row-as-key", Run: largeRow},
 	}
 }
 

@@ -12,24 +12,23 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // The simulator has the scenarios of new disks that need whole nodes.
 func refillScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "unfilled-source", Bug: bug.UnfilledSource, Run: unfilledSource},
-		{Name: "refill-asks-unfilled", Bug: bug.SkipUnfilled, Run: refillAsksUnfilled},
-		{Name: "refill-other-datacentre", Bug: bug.SkipOtherSite, Run: refillOtherDatacentre},
-		{Name: "refill-while-growing", Bug: bug.SkipNextOwners, Run: refillWhileGrowing},
-		{Name: "refill-restart", Bug: bug.CursorAhead, Run: refillRestart},
-		{Name: "crash-in-ingest", Bug: bug.CursorBeforeIngest, Run: crashInIngest},
-		{Name: "tree-of-lost-ingest", Bug: bug.TreeBeforeIngest, Run: treeOfLostIngest},
-		{Name: "write-beside-slice", Bug: bug.IngestOverLocal, Run: writeBesideSlice},
-		{Name: "paused-with-slice", Bug: bug.OldSlice, Run: pausedWithSlice},
-		{Name: "slice-before-layout", Bug: bug.SliceOldLayout, Run: sliceBeforeLayout},
-		{Name: "shrink-then-refill", Bug: bug.ShrinkWithoutCopy, Run: shrinkThenRefill},
+		{Name: "unfilled-source", Bug: "unfilled-source", Run: unfilledSource},
+		{Name: "refill-asks-unfilled", Bug: "skip-unfilled", Run: refillAsksUnfilled},
+		{Name: "refill-other-datacentre", Bug: "skip-other-site", Run: refillOtherDatacentre},
+		{Name: "refill-while-growing", Bug: "skip-next-owners", Run: refillWhileGrowing},
+		{Name: "refill-restart", Bug: "cursor-ahead", Run: refillRestart},
+		{Name: "crash-in-ingest", Bug: "cursor-before-ingest", Run: crashInIngest},
+		{Name: "tree-of-lost-ingest", Bug: "tree-before-ingest", Run: treeOfLostIngest},
+		{Name: "write-beside-slice", Bug: "ingest-over-local", Run: writeBesideSlice},
+		{Name: "paused-with-slice", Bug: "old-slice", Run: pausedWithSlice},
+		{Name: "slice-before-layout", Bug: "slice-old-layout", Run: sliceBeforeLayout},
+		{Name: "shrink-then-refill", Bug: "shrink-without-copy", Run: shrinkThenRefill},
 	}
 }
 

@@ -10,19 +10,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func datacentreScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "datacentre-disk", Bug: bug.CountAllSites, Run: datacentreDisk},
-		{Name: "late-votes", Bug: bug.MixDecisions, Run: lateVotes},
-		{Name: "unheard-datacentre", Bug: bug.ServeWithoutSites, Run: unheardDatacentre},
-		{Name: "fill-moved", Bug: bug.LeaveFilling, Run: fillMoved},
-		{Name: "first-lock", Bug: bug.FirstGuardOnDemand, Run: firstLock},
-		{Name: "name-forgotten", Bug: bug.MoveByMistake, Run: nameForgotten},
-		{Name: "tied-clocks", Bug: bug.TrustTiedClock, Run: tiedClocks},
+		{Name: "datacentre-disk", Bug: "count-all-sites", Run: datacentreDisk},
+		{Name: "late-votes", Bug: "mix-decisions", Run: lateVotes},
+		{Name: "unheard-datacentre", Bug: "serve-without-sites", Run: unheardDatacentre},
+		{Name: "fill-moved", Bug: "leave-filling", Run: fillMoved},
+		{Name: "first-lock", Bug: "first-guard-on-demand", Run: firstLock},
+		{Name: "name-forgotten", Bug: "move-by-mistake", Run: nameForgotten},
+		{Name: "tied-clocks", Bug: "trust-tied-clock", Run: tiedClocks},
 	}
 }
 

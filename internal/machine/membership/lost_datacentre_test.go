@@ -9,17 +9,16 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // lostDatacentreScenarios are about datacentres that were lost and removed.
 func lostDatacentreScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "unknown-member", Bug: bug.RemoveKnownDisks, Run: unknownMember},
-		{Name: "undivided-disk", Bug: bug.RemoveKnownDisks, Run: undividedDisk},
-		{Name: "same-datacentre", Bug: bug.ReuseSites, Run: sameDatacentre},
-		{Name: "removals-end", Bug: bug.RemovalsEnd, Run: removalsEnd},
+		{Name: "unknown-member", Bug: "remove-known-disks", Run: unknownMember},
+		{Name: "undivided-disk", Bug: "remove-known-disks", Run: undividedDisk},
+		{Name: "same-datacentre", Bug: "reuse-sites", Run: sameDatacentre},
+		{Name: "removals-end", Bug: "removals-end", Run: removalsEnd},
 	}
 }
 

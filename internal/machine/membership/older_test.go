@@ -11,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -488,9 +487,9 @@ func TestFormatScenarios(t *testing.T) { coretest.RunScenarios(t, formatScenario
 
 func formatScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "agree-without-dead", Bug: bug.AgreeWithoutDead, Run: agreeWithoutDead},
-		{Name: "going-back", Bug: bug.AgreeWhileDown, Run: goingBack},
-		{Name: "older-returns", Bug: bug.ServeOlder, Run: olderReturns},
+		{Name: "agree-without-dead", Bug: "agree-without-dead", Run: agreeWithoutDead},
+		{Name: "going-back", Bug: "agree-while-down", Run: goingBack},
+		{Name: "older-returns", Bug: "serve-older", Run: olderReturns},
 	}
 }
 

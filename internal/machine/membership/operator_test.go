@@ -11,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -217,18 +216,18 @@ func TestOperatorScenarios(t *testing.T) { coretest.RunScenarios(t, operatorScen
 
 func operatorScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "removed-returns", Bug: bug.AcceptRemoved, Run: removedReturns},
-		{Name: "removed-stops", Bug: bug.KeepRemovedDisk, Run: removedStops},
-		{Name: "earlier-disk", Bug: bug.KeepEarlierDisk, Run: earlierDisk},
-		{Name: "earlier-disk", Bug: bug.AcceptEarlierDisk, Run: earlierDisk},
-		{Name: "earlier-voter", Bug: bug.KeepEarlierVoter, Run: earlierVoter},
-		{Name: "remove-each-other", Bug: bug.DecideAlone, Run: removeEachOther},
-		{Name: "last-copy-warning", Bug: bug.WarnAtLastCopy, Run: lastCopyWarning},
-		{Name: "cancel-after-reads", Bug: bug.CancelMoved, Run: cancelAfterReads},
-		{Name: "outdated-member", Bug: bug.AdmitOwnDisk, Run: outdatedMember},
-		{Name: "two-lines", Bug: bug.MixLines, Run: twoLines},
-		{Name: "admit-while-copying", Bug: bug.AdmitOnlyStable, Run: admitWhileCopying},
-		{Name: "retire-two-owners", Bug: bug.RetireBesideNewDisk, Run: retireTwoOwners},
+		{Name: "removed-returns", Bug: "accept-removed", Run: removedReturns},
+		{Name: "removed-stops", Bug: "keep-removed-disk", Run: removedStops},
+		{Name: "earlier-disk", Bug: "keep-earlier-disk", Run: earlierDisk},
+		{Name: "earlier-disk", Bug: "accept-earlier-disk", Run: earlierDisk},
+		{Name: "earlier-voter", Bug: "keep-earlier-voter", Run: earlierVoter},
+		{Name: "remove-each-other", Bug: "decide-alone", Run: removeEachOther},
+		{Name: "last-copy-warning", Bug: "warn-at-last-copy", Run: lastCopyWarning},
+		{Name: "cancel-after-reads", Bug: "cancel-moved", Run: cancelAfterReads},
+		{Name: "outdated-member", Bug: "admit-own-disk", Run: outdatedMember},
+		{Name: "two-lines", Bug: "mix-lines", Run: twoLines},
+		{Name: "admit-while-copying", Bug: "admit-only-stable", Run: admitWhileCopying},
+		{Name: "retire-two-owners", Bug: "retire-beside-new-disk", Run: retireTwoOwners},
 	}
 }
 

@@ -5,15 +5,14 @@ package membership_test
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // Each scenario of layout changes must fail when its rule is turned off by a seeded bug.
 func TestTransitionScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
-		{Name: "read-gap-retire", Bug: bug.RetireAtOnce, Run: readGapRetire},
-		{Name: "two-layouts-six", Bug: bug.SyncedByNumber, Run: twoLayoutsSix},
+		{Name: "read-gap-retire", Bug: "retire-at-once", Run: readGapRetire},
+		{Name: "two-layouts-six", Bug: "synced-by-number", Run: twoLayoutsSix},
 	})
 }
 
@@ -30,8 +29,8 @@ func TestFormatScenariosNeedTheirRules(t *testing.T) {
 // The same for the start of equal new nodes.
 func TestFirstStartNeedsItsRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
-		{Name: "lone-founder", Bug: bug.ServeForming, Run: loneFounder},
-		{Name: "two-founders", Bug: bug.LeaveFounder, Run: twoFounders},
+		{Name: "lone-founder", Bug: "serve-forming", Run: loneFounder},
+		{Name: "two-founders", Bug: "leave-founder", Run: twoFounders},
 	})
 }
 

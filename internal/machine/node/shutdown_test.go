@@ -8,14 +8,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func shutdownScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "slow-forward", Bug: bug.StopUnfinished, Run: slowForward},
-		{Name: "forward-under-way", Bug: bug.StopWithoutLingering, Run: forwardUnderWay},
+		{Name: "slow-forward", Bug: "stop-unfinished", Run: slowForward},
+		{Name: "forward-under-way", Bug: "stop-without-lingering", Run: forwardUnderWay},
 	}
 }
 

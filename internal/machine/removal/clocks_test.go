@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -16,11 +15,11 @@ import (
 // replaced version back.
 func clockScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "clock-entry-fallback", Bug: bug.ReapWithoutOthers, Run: clockEntryFallback},
-		{Name: "clock-entry-late-hint", Bug: bug.ChangesUntracked, Run: clockEntryLateHint},
-		{Name: "clock-entry-one-round", Bug: bug.ReapEarly, Run: clockEntryOneRound},
-		{Name: "clock-entry-volatile", Bug: bug.ReapVolatile, Run: clockEntryVolatile},
-		{Name: "clock-entry-lost-share", Bug: bug.PruneBesideLostShare, Run: clockEntryLostShare},
+		{Name: "clock-entry-fallback", Bug: "reap-without-others", Run: clockEntryFallback},
+		{Name: "clock-entry-late-hint", Bug: "changes-untracked", Run: clockEntryLateHint},
+		{Name: "clock-entry-one-round", Bug: "reap-early", Run: clockEntryOneRound},
+		{Name: "clock-entry-volatile", Bug: "reap-volatile", Run: clockEntryVolatile},
+		{Name: "clock-entry-lost-share", Bug: "prune-beside-lost-share", Run: clockEntryLostShare},
 	}
 }
 

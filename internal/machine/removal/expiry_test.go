@@ -8,15 +8,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // expiryScenarios are the counterexamples about clocks (internal/machine/replica/README.md, "Rules for values that expire").
 func expiryScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "expired-by-one-clock", Bug: bug.ForgetByOneClock, Run: expiredByOneClock},
-		{Name: "dropped-too-early", Bug: bug.DropAtEnd, Run: droppedTooEarly},
+		{Name: "expired-by-one-clock", Bug: "forget-by-one-clock", Run: expiredByOneClock},
+		{Name: "dropped-too-early", Bug: "drop-at-end", Run: droppedTooEarly},
 	}
 }
 

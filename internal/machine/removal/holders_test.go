@@ -6,12 +6,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func holderScenarios() []coretest.Scenario {
-	return []coretest.Scenario{{Name: "release-unaware", Bug: bug.ReleaseUnaware, Run: releaseUnaware}}
+	return []coretest.Scenario{{Name: "release-unaware", Bug: "release-unaware", Run: releaseUnaware}}
 }
 
 func TestHolderScenarios(t *testing.T) { coretest.RunScenarios(t, holderScenarios()) }

@@ -8,23 +8,22 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // roundScenarios are the counterexamples about tracks and filters.
 func roundScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "life-extended-in-hint", Bug: bug.RemoveLivesUncompared, Run: lifeExtendedInHint},
-		{Name: "life-extended-in-round", Bug: bug.ChangesUntracked, Run: lifeExtendedInRound},
-		{Name: "life-with-delete", Bug: bug.EvictDeletes, Run: lifeWithDelete},
-		{Name: "removal-extended-in-hint", Bug: bug.ReapWithoutOthers, Run: removalExtendedInHint},
-		{Name: "removal-between-scans", Bug: bug.ReapUncompared, Run: removalBetweenScans},
-		{Name: "removal-unwritten-entry", Bug: bug.ReapUncompared, Run: removalUnwrittenEntry},
-		{Name: "removal-repeated-announcement", Bug: bug.RepeatClearsTrack, Run: removalRepeatedAnnouncement},
-		{Name: "removal-second-track", Bug: bug.AcceptAnyTrack, Run: removalSecondTrack},
-		{Name: "removal-lost-record", Bug: bug.ChangesUntracked, Run: removalLostRecord},
-		{Name: "removal-without-slots", Bug: bug.NoRemovalCredit, Run: removalWithoutSlots},
+		{Name: "life-extended-in-hint", Bug: "remove-lives-uncompared", Run: lifeExtendedInHint},
+		{Name: "life-extended-in-round", Bug: "changes-untracked", Run: lifeExtendedInRound},
+		{Name: "life-with-delete", Bug: "evict-deletes", Run: lifeWithDelete},
+		{Name: "removal-extended-in-hint", Bug: "reap-without-others", Run: removalExtendedInHint},
+		{Name: "removal-between-scans", Bug: "reap-uncompared", Run: removalBetweenScans},
+		{Name: "removal-unwritten-entry", Bug: "reap-uncompared", Run: removalUnwrittenEntry},
+		{Name: "removal-repeated-announcement", Bug: "repeat-clears-track", Run: removalRepeatedAnnouncement},
+		{Name: "removal-second-track", Bug: "accept-any-track", Run: removalSecondTrack},
+		{Name: "removal-lost-record", Bug: "changes-untracked", Run: removalLostRecord},
+		{Name: "removal-without-slots", Bug: "no-removal-credit", Run: removalWithoutSlots},
 	}
 }
 

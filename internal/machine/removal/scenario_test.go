@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -17,12 +16,12 @@ import (
 // one, removal-old-message, because the shard drops old messages.
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "removal-fallback", Bug: bug.ReapWithoutOthers, Run: removalFallback},
-		{Name: "removal-silent", Bug: bug.ReapWithoutSilent, Run: removalSilent},
-		{Name: "reap-volatile", Bug: bug.ReapVolatile, Run: removalVolatile},
-		{Name: "removal-one-round", Bug: bug.ReapEarly, Run: removalOneRound},
-		{Name: "removal-late-tombstone", Bug: bug.SecondRoundAtOnce, Run: removalLateTombstone},
-		{Name: "removal-discontinuity", Bug: bug.ChangesUntracked, Run: removalDiscontinuity},
+		{Name: "removal-fallback", Bug: "reap-without-others", Run: removalFallback},
+		{Name: "removal-silent", Bug: "reap-without-silent", Run: removalSilent},
+		{Name: "reap-volatile", Bug: "reap-volatile", Run: removalVolatile},
+		{Name: "removal-one-round", Bug: "reap-early", Run: removalOneRound},
+		{Name: "removal-late-tombstone", Bug: "second-round-at-once", Run: removalLateTombstone},
+		{Name: "removal-discontinuity", Bug: "changes-untracked", Run: removalDiscontinuity},
 	}
 }
 

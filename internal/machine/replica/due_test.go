@@ -13,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
@@ -22,9 +21,9 @@ import (
 // expire").
 func expiredScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "dropped-copy", Bug: bug.DropWithoutMark, Run: droppedCopy},
-		{Name: "expired-siblings", Bug: bug.KeepEndedSiblings, Run: expiredSiblings},
-		{Name: "expired-hint", Bug: bug.RemoveEndedHints, Run: hintWithExpiredValue},
+		{Name: "dropped-copy", Bug: "drop-without-mark", Run: droppedCopy},
+		{Name: "expired-siblings", Bug: "keep-ended-siblings", Run: expiredSiblings},
+		{Name: "expired-hint", Bug: "remove-ended-hints", Run: hintWithExpiredValue},
 	}
 }
 

@@ -9,30 +9,29 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // hiddenScenarios are the scenarios of hidden and overlapping lives. In most of them, EU extends a key while US is cut off.
 func hiddenScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "change-of-hidden", Bug: bug.ReplaceHidden, Run: changeOfHidden},
-		{Name: "removal-of-hidden", Bug: bug.RemovalSkipsHidden, Run: changeOfHidden},
-		{Name: "added-before-expiry", Bug: bug.DropHidden, Run: addedBeforeExpiry},
-		{Name: "hidden-count", Bug: bug.VoidOtherLives, Run: hiddenCount},
-		{Name: "share-for-each-life", Bug: bug.ShareChangesLife, Run: shareForEachLife},
-		{Name: "back-to-older-life", Bug: bug.ContinueOlderShare, Run: backToOlderLife},
-		{Name: "twenty-lives", Bug: bug.EvictOldest, Run: twentyLives},
-		{Name: "hidden-delete", Bug: bug.EvictDeletes, Run: hiddenDelete},
-		{Name: "added-again", Bug: bug.LivesExpireAlone, Run: addedAgain},
-		{Name: "chain-of-lives", Bug: bug.JoinOnlyFirst, Run: chainOfLives},
-		{Name: "emptied-life", Bug: bug.NoLinks, Run: emptiedLife},
-		{Name: "staggered-windows", Bug: bug.YoungerExtendsOlder, Run: staggeredWindows},
-		{Name: "persist-beside-change", Bug: bug.JoinPersisted, Run: persistBesideChange},
-		{Name: "life-after-delete", Bug: bug.JoinEmptied, Run: lifeAfterDelete},
-		{Name: "two-lives-after-delete", Bug: bug.FreshLifeAlone, Run: twoLivesAfterDelete},
-		{Name: "slow-clock-extends", Bug: bug.IgnoreBirths, Run: slowClockExtends},
-		{Name: "born-in-the-future", Bug: bug.BornAfterExpiry, Run: bornInTheFuture},
+		{Name: "change-of-hidden", Bug: "replace-hidden", Run: changeOfHidden},
+		{Name: "removal-of-hidden", Bug: "removal-skips-hidden", Run: changeOfHidden},
+		{Name: "added-before-expiry", Bug: "drop-hidden", Run: addedBeforeExpiry},
+		{Name: "hidden-count", Bug: "void-other-lives", Run: hiddenCount},
+		{Name: "share-for-each-life", Bug: "share-changes-life", Run: shareForEachLife},
+		{Name: "back-to-older-life", Bug: "continue-older-share", Run: backToOlderLife},
+		{Name: "twenty-lives", Bug: "evict-oldest", Run: twentyLives},
+		{Name: "hidden-delete", Bug: "evict-deletes", Run: hiddenDelete},
+		{Name: "added-again", Bug: "lives-expire-alone", Run: addedAgain},
+		{Name: "chain-of-lives", Bug: "join-only-first", Run: chainOfLives},
+		{Name: "emptied-life", Bug: "no-links", Run: emptiedLife},
+		{Name: "staggered-windows", Bug: "younger-extends-older", Run: staggeredWindows},
+		{Name: "persist-beside-change", Bug: "join-persisted", Run: persistBesideChange},
+		{Name: "life-after-delete", Bug: "join-emptied", Run: lifeAfterDelete},
+		{Name: "two-lives-after-delete", Bug: "fresh-life-alone", Run: twoLivesAfterDelete},
+		{Name: "slow-clock-extends", Bug: "ignore-births", Run: slowClockExtends},
+		{Name: "born-in-the-future", Bug: "born-after-expiry", Run: bornInTheFuture},
 	}
 }
 

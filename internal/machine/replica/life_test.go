@@ -11,22 +11,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // lifeScenarios are the scenarios of the lives of keys.
 func lifeScenarios() []coretest.Scenario {
 	return append([]coretest.Scenario{
-		{Name: "expiry-beside-count", Bug: bug.EndWritesAgain, Run: expiryBesideCount},
-		{Name: "expiry-beside-delete", Bug: bug.EndWritesAgain, Run: expiryBesideDelete},
-		{Name: "expiry-of-siblings", Bug: bug.EndWritesAgain, Run: expiryOfSiblings},
-		{Name: "put-after-expiry", Bug: bug.EndWritesAgain, Run: putAfterExpiry},
-		{Name: "new-life", Bug: bug.OneLife, Run: newLife},
-		{Name: "expiry-stays", Bug: bug.ReplaceEnds, Run: expiryStays},
-		{Name: "later-expiry-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterExpiryUnheard},
-		{Name: "expiry-without-value", Bug: bug.DifferenceUnchecked, Run: expiryWithoutValue},
-		{Name: "expired-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: expiredByLoneClock},
+		{Name: "expiry-beside-count", Bug: "end-writes-again", Run: expiryBesideCount},
+		{Name: "expiry-beside-delete", Bug: "end-writes-again", Run: expiryBesideDelete},
+		{Name: "expiry-of-siblings", Bug: "end-writes-again", Run: expiryOfSiblings},
+		{Name: "put-after-expiry", Bug: "end-writes-again", Run: putAfterExpiry},
+		{Name: "new-life", Bug: "one-life", Run: newLife},
+		{Name: "expiry-stays", Bug: "replace-ends", Run: expiryStays},
+		{Name: "later-expiry-unheard", Bug: "remove-ended-at-once", Run: laterExpiryUnheard},
+		{Name: "expiry-without-value", Bug: "difference-unchecked", Run: expiryWithoutValue},
+		{Name: "expired-by-lone-clock", Bug: "trust-uncompared-clock", Run: expiredByLoneClock},
 	}, hiddenScenarios()...)
 }
 

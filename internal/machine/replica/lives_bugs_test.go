@@ -13,8 +13,8 @@ import (
 func TestLivesModelNeedsTheRules(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
 	for _, b := range []bug.Bug{
-		bug.ReplaceHidden, bug.DropHidden, bug.RemovalSkipsHidden, bug.VoidOtherLives, bug.ShareChangesLife,
-		bug.LivesExpireAlone, bug.JoinOnlyFirst, bug.NoLinks,
+		"replace-hidden", "drop-hidden", "removal-skips-hidden", "void-other-lives", "share-changes-life",
+		"lives-expire-alone", "join-only-first", "no-links",
 	} {
 		bug.Set(b)
 		problem := ""

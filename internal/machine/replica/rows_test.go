@@ -12,12 +12,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func rowScenarios() []coretest.Scenario {
-	return []coretest.Scenario{{Name: "range-set-aside", Bug: bug.CarryWithoutIndex, Run: rangeSetAside}}
+	return []coretest.Scenario{{Name: "range-set-aside", Bug: "carry-without-index", Run: rangeSetAside}}
 }
 
 func TestRowScenarios(t *testing.T) { coretest.RunScenarios(t, rowScenarios()) }

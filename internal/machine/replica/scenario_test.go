@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -14,17 +13,17 @@ import (
 // implements.
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "two-hint-records", Bug: bug.TwoHintRecords, Run: twoHintRecords},
-		{Name: "epoch-from-hint", Bug: bug.EpochFromMerge, Run: epochFromHint},
-		{Name: "expired-hint", Bug: bug.HintsExpire, Run: expiredHint},
-		{Name: "stale-hint-ack", Bug: bug.StaleHintAck, Run: staleHintAck},
-		{Name: "restored-disk-mints", Bug: bug.ContinueEpoch, Run: restoredDiskMints},
-		{Name: "removed-own-entry", Bug: bug.PruneKeepsActor, Run: removedOwnEntry},
-		{Name: "noop-acknowledged", Bug: bug.NoopAtOnce, Run: noopAcknowledged},
-		{Name: "context-not-joined", Bug: bug.ContextNotJoined, Run: contextNotJoined},
-		{Name: "overwrite-context", Bug: bug.OverwriteOwnDot, Run: overwriteContext},
-		{Name: "lost-observed-read", Bug: bug.ReadUndurable, Run: lostObservedRead},
-		{Name: "missing-then-ingested", Bug: bug.MissingOutlivesIngest, Run: missingThenIngested},
+		{Name: "two-hint-records", Bug: "two-hint-records", Run: twoHintRecords},
+		{Name: "epoch-from-hint", Bug: "epoch-from-merge", Run: epochFromHint},
+		{Name: "expired-hint", Bug: "hints-expire", Run: expiredHint},
+		{Name: "stale-hint-ack", Bug: "stale-hint-ack", Run: staleHintAck},
+		{Name: "restored-disk-mints", Bug: "continue-epoch", Run: restoredDiskMints},
+		{Name: "removed-own-entry", Bug: "prune-keeps-actor", Run: removedOwnEntry},
+		{Name: "noop-acknowledged", Bug: "noop-at-once", Run: noopAcknowledged},
+		{Name: "context-not-joined", Bug: "context-not-joined", Run: contextNotJoined},
+		{Name: "overwrite-context", Bug: "overwrite-own-dot", Run: overwriteContext},
+		{Name: "lost-observed-read", Bug: "read-undurable", Run: lostObservedRead},
+		{Name: "missing-then-ingested", Bug: "missing-outlives-ingest", Run: missingThenIngested},
 	}
 }
 

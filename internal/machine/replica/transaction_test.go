@@ -7,15 +7,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func transactionScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "expired-since-read", Bug: bug.IgnoreExpected, Run: expiredSinceRead},
-		{Name: "expire-between-steps", Bug: bug.ExpireBetweenSteps, Run: expireBetweenSteps},
-		{Name: "skip-unforeseen", Bug: bug.SkipUnforeseen, Run: skipUnforeseen},
+		{Name: "expired-since-read", Bug: "ignore-expected", Run: expiredSinceRead},
+		{Name: "expire-between-steps", Bug: "expire-between-steps", Run: expireBetweenSteps},
+		{Name: "skip-unforeseen", Bug: "skip-unforeseen", Run: skipUnforeseen},
 	}
 }
 

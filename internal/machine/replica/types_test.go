@@ -8,24 +8,23 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // typeScenarios are the scenarios of counters and sets.
 func typeScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
-		{Name: "absorbed-in-order", Bug: bug.AbsorbEach, Run: absorbedInOrder},
-		{Name: "absorbed-together", Bug: bug.AbsorbUnordered, Run: absorbedTogether},
-		{Name: "absorbed-before-crash", Bug: bug.CountAbsorbedTwice, Run: absorbedBeforeCrash},
-		{Name: "order-after-agreement", Bug: bug.OrderEarly, Run: orderAfterAgreement},
-		{Name: "member-in-each-start", Bug: bug.LimitUsedEntries, Run: memberInEachStart},
-		{Name: "removal-with-long-clock", Bug: bug.LimitRemovals, Run: removalWithLongClock},
-		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
-		{Name: "carry-old-amounts", Bug: bug.CarryOldAmounts, Run: carryOldAmounts},
-		{Name: "trimmed-while-counting", Bug: bug.TrimOthers, Run: trimmedWhileCounting},
-		{Name: "trimmed-before-crash", Bug: bug.TrimVolatile, Run: trimmedBeforeCrash},
+		{Name: "lost-share", Bug: "continue-share", Run: lostShare},
+		{Name: "absorbed-in-order", Bug: "absorb-each", Run: absorbedInOrder},
+		{Name: "absorbed-together", Bug: "absorb-unordered", Run: absorbedTogether},
+		{Name: "absorbed-before-crash", Bug: "count-absorbed-twice", Run: absorbedBeforeCrash},
+		{Name: "order-after-agreement", Bug: "order-early", Run: orderAfterAgreement},
+		{Name: "member-in-each-start", Bug: "limit-used-entries", Run: memberInEachStart},
+		{Name: "removal-with-long-clock", Bug: "limit-removals", Run: removalWithLongClock},
+		{Name: "half-deleted-set", Bug: "delete-half", Run: halfDeletedSet},
+		{Name: "carry-old-amounts", Bug: "carry-old-amounts", Run: carryOldAmounts},
+		{Name: "trimmed-while-counting", Bug: "trim-others", Run: trimmedWhileCounting},
+		{Name: "trimmed-before-crash", Bug: "trim-volatile", Run: trimmedBeforeCrash},
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package bug names the seeded bugs: deliberate mistakes in the state machines. They prove that the tests would find such
+// Package bug turns on seeded bugs: deliberate mistakes in the state machines. They prove that the tests would find such
 // mistakes.
 //
 // The product does not import this package. Package bugedit describes each bug as an edit of a function, and writes an

@@ -1,6 +1,9 @@
 package bug
 
 import (
+	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"sync/atomic"
 )
@@ -34,5 +37,27 @@ func Set(bugs ...Bug) {
 		// The test would go on without the bug, and blame its scenario.
 		panic("this build has no seeded bugs; run make bug-overlay, and add -overlay bin/bugs/overlay.json")
 	}
+	if err := logNames(on); err != nil {
+		panic(err)
+	}
 	active.Store(&on)
+}
+
+// LogVariable is the environment variable with a file to which Set appends the names of its bugs.
+const LogVariable = "DYNAMO_BUG_LOG"
+
+func logNames(bugs []Bug) error {
+	path := os.Getenv(LogVariable)
+	if path == "" {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	for _, b := range bugs {
+		_, writeErr := fmt.Fprintln(f, b)
+		err = errors.Join(err, writeErr)
+	}
+	return errors.Join(err, f.Close())
 }

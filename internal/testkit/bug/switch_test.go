@@ -14,9 +14,9 @@ func pretendOverlay(t *testing.T, has bool) {
 
 func TestSetTurnsOnExactlyItsBugs(t *testing.T) {
 	pretendOverlay(t, true)
-	Set(HintsExpire)
-	Set(EqualDots, None, ReapEarly)
-	for b, want := range map[Bug]bool{EqualDots: true, ReapEarly: true, HintsExpire: false, None: false} {
+	Set("hints-expire")
+	Set("equal-dots", None, "reap-early")
+	for b, want := range map[Bug]bool{"equal-dots": true, "reap-early": true, "hints-expire": false, None: false} {
 		if On(b) != want {
 			t.Errorf("On(%q) is %v", b, !want)
 		}
@@ -34,5 +34,5 @@ func TestSetNeedsTheOverlay(t *testing.T) {
 			t.Error("Set has accepted a bug that the build lacks")
 		}
 	}()
-	Set(EqualDots)
+	Set("equal-dots")
 }

@@ -15,54 +15,58 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 const root = "../../.."
 
 // TestEditsFit fails if a change of the product has broken the edit of a seeded bug.
 func TestEditsFit(t *testing.T) {
-	all := allEdits()
+	all, err := allEdits()
+	if err != nil {
+		t.Fatal(err)
+	}
 	imports := compiledPackages(t, slices.Collect(maps.Keys(all))...)
 	for folder, edits := range all {
 		if err := checkEdits(imports, folder, edits); err != nil {
-			t.Errorf("%v\nMend the edit in internal/testkit/bugedit, so that it turns the same rule off.", err)
+			t.Errorf("%v\nMend the edit in internal/testkit/bugedit/bugs, so that it turns the same rule off.", err)
 		}
 	}
 }
 
-func TestEachBugHasAnEdit(t *testing.T) {
-	source, err := os.ReadFile(filepath.Join(root, bugFolder, "bug.go"))
+func TestRecordsAreComplete(t *testing.T) {
+	records, err := Records()
 	if err != nil {
 		t.Fatal(err)
 	}
-	declared := regexp.MustCompile(`Bug = "(.+)"`).FindAllSubmatch(source, -1)
-	if len(declared) == 0 {
-		t.Fatal("bug.go declares no bug")
-	}
-	edits := slices.Concat(slices.Collect(maps.Values(allEdits()))...)
-	for _, match := range declared {
-		if !slices.ContainsFunc(edits, func(e edit) bool { return e.bug == bug.Bug(match[1]) }) {
-			t.Errorf("the bug %s has no edit", match[1])
+	var names []string
+	for _, r := range records {
+		if slices.Contains(names, string(r.Name)) || r.Mistake == "" || len(r.Edits) == 0 || r.Search != nil && len(r.Search.Checkers) == 0 {
+			t.Errorf("the bug %s has two records, or lacks its mistake, its edits or its checkers", r.Name)
 		}
+		names = append(names, string(r.Name))
+	}
+	if err := CheckLog(strings.Join(names, "\n")); err != nil {
+		t.Error(err)
+	}
+	got := fmt.Sprint(CheckLog(strings.Join(names[1:], "\n") + "\nmisspelt"))
+	if !strings.Contains(got, names[0]) || !strings.Contains(got, "misspelt") {
+		t.Errorf("a log with a missing and an unknown bug gives %q", got)
 	}
 }
 
 func TestMisfitNamesItsBug(t *testing.T) {
 	const folder = "internal/model/invariant"
 	imports := compiledPackages(t, folder)
-	fits := edit{bug.EqualDots, "Require", atStart("return")}
+	fits := edit{"equal-dots", "Require", atStart("return")}
 	for cause, misfit := range map[string]edit{
-		"0 functions have this name":   {bug.ReapEarly, "Renamed", atStart("return")},
-		`0 expressions read "!gone"`:   {bug.ReapEarly, "Require", condition("!gone", "false")},
-		`0 statements begin with "go"`: {bug.ReapEarly, "Require", skip("go")},
-		`2 statements begin with ""`:   {bug.ReapEarly, "Require", skip("")},
-		"undefined: renamed":           {bug.ReapEarly, "Require", atStart("renamed = 0")},
+		"0 functions have this name":   {"reap-early", "Renamed", atStart("return")},
+		`0 expressions read "!gone"`:   {"reap-early", "Require", condition("!gone", "false")},
+		`0 statements begin with "go"`: {"reap-early", "Require", skip("go")},
+		`2 statements begin with ""`:   {"reap-early", "Require", skip("")},
+		"undefined: renamed":           {"reap-early", "Require", atStart("renamed = 0")},
 	} {
 		got := fmt.Sprint(checkEdits(imports, folder, []edit{fits, misfit}))
 		if !strings.Contains(got, cause) || !strings.Contains(got, "reap-early") || strings.Contains(got, "equal-dots") {

@@ -11,24 +11,6 @@ import (
 // overlayMark is a file that the overlay adds to package bug, for [bug.Available].
 const overlayMark = "package bug\n\nfunc init() { hasOverlay = true }\n"
 
-// packageEdits has the edits of some packages, by their folders from the root of the repository.
-type packageEdits map[string][]edit
-
-func allEdits() packageEdits {
-	all := packageEdits{
-		// A test must find a bug by its effect on clients, and not by an assertion beside the rule.
-		"internal/model/invariant": {{anyBug, "broken", atStart("return")}},
-	}
-	for _, some := range []packageEdits{
-		modelEdits(), replicaEdits(), coordinatorEdits(), backgroundEdits(), guardedEdits(), membershipEdits(), nodeEdits(),
-	} {
-		for folder, edits := range some {
-			all[folder] = append(all[folder], edits...)
-		}
-	}
-	return all
-}
-
 // WriteOverlay writes the edited files of the repository at root into dir. It returns the path of the file for the
 // flag -overlay of the Go tool, which is overlay.json in dir.
 func WriteOverlay(root, dir string) (string, error) {
@@ -40,8 +22,12 @@ func WriteOverlay(root, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	all, err := allEdits()
+	if err != nil {
+		return "", err
+	}
 	sources := map[string]string{bugFolder + "/overlay.go": overlayMark}
-	for folder, edits := range allEdits() {
+	for folder, edits := range all {
 		changed, err := editPackage(os.DirFS(root), folder, edits)
 		if err != nil {
 			return "", err

@@ -21,19 +21,19 @@ type Rule struct {
 // lacks, such as layout changes, datacentres and counters.
 func reachableBugs() []bug.Bug {
 	return []bug.Bug{
-		bug.EqualDots, bug.ContinueEpoch, bug.EpochFromMerge, bug.PruneKeepsActor, bug.TwoHintRecords,
-		bug.ContextCoversUnseen, bug.ContextNotJoined, bug.OverwriteOwnDot, bug.SkipFsyncWait, bug.SuccessBelowW,
-		bug.NoopAtOnce, bug.ReadUndurable, bug.CountFallbackTwice, bug.ForwardTwice, bug.BeginLate,
-		bug.IgnoreStandstill, bug.RepeatUnasked, bug.RepeatReplaced, bug.OverwriteOwnCopy, bug.OverwriteReplaced,
-		bug.HintsExpire, bug.StaleHintAck, bug.HintWithoutAck, bug.ReapWithoutOthers, bug.ReapWithoutSilent,
-		bug.ReapVolatile, bug.ReapEarly, bug.SecondRoundAtOnce, bug.ChangesUntracked, bug.ServeOldDisk,
-		bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites, bug.TreeSkipsApply, bug.RepairOneWay,
+		"equal-dots", "continue-epoch", "epoch-from-merge", "prune-keeps-actor", "two-hint-records",
+		"context-covers-unseen", "context-not-joined", "overwrite-own-dot", "skip-fsync-wait", "success-below-w",
+		"noop-at-once", "read-undurable", "count-fallback-twice", "forward-twice", "begin-late",
+		"ignore-standstill", "repeat-unasked", "repeat-replaced", "overwrite-own-copy", "overwrite-replaced",
+		"hints-expire", "stale-hint-ack", "hint-without-ack", "reap-without-others", "reap-without-silent",
+		"reap-volatile", "reap-early", "second-round-at-once", "changes-untracked", "serve-old-disk",
+		"serve-before-confirmation", "trust-clock", "drop-new-writes", "tree-skips-apply", "repair-one-way",
 	}
 }
 
 func findRule(name string) (bug.Bug, error) {
 	if !slices.Contains(reachableBugs(), bug.Bug(name)) {
-		return bug.None, fmt.Errorf("%.40q is no rule of the laboratory; use the name of its seeded bug, such as %s", name, bug.SkipFsyncWait)
+		return bug.None, fmt.Errorf("%.40q is no rule of the laboratory; use the name of its seeded bug, such as %s", name, "skip-fsync-wait")
 	}
 	return bug.Bug(name), nil
 }

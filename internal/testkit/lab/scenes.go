@@ -96,57 +96,57 @@ type Challenge struct {
 func Challenges() []Challenge {
 	return []Challenge{
 		{
-			"Acknowledge too early", bug.SkipFsyncWait, "lost", 3,
+			"Acknowledge too early", "skip-fsync-wait", "lost", 3,
 			`slow n1 10s; slow n2 10s; slow n3 10s; put alice n1 cart tea; wait 200ms
 			kill n1; kill n2; kill n3; wait 2s; check`,
 		},
 		{
-			"Delete an unseen value", bug.ContextCoversUnseen, "lost", 3,
+			"Delete an unseen value", "context-covers-unseen", "lost", 3,
 			"put alice n1 cart tea; wait 1s; put bob n1 cart milk; wait 1s; delete bob n1 cart; wait 1s; check",
 		},
 		{
-			"Give two values one dot", bug.EqualDots, "lost", 3,
+			"Give two values one dot", "equal-dots", "lost", 3,
 			"put alice n1 cart tea; wait 1s; put alice n1 cart coffee; wait 1s; put bob n1 cart milk; wait 1s; check",
 		},
 		{
-			"Read what no disk has", bug.ReadUndurable, "lost", 3,
+			"Read what no disk has", "read-undurable", "lost", 3,
 			`isolate n1; slow n1 10s; put alice n1 cart tea; wait 100ms; get bob n1 cart r=1; wait 100ms
 			kill n1; wait 3s; check`,
 		},
 		{
-			"Let a hint expire", bug.HintsExpire, "lost", 5,
+			"Let a hint expire", "hints-expire", "lost", 5,
 			"isolate n1; wait 15s; put alice n1 cart tea w=1; wait 15s; check",
 		},
 		{
-			"Drop a hint on its way", bug.HintWithoutAck, "lost", 5,
+			"Drop a hint on its way", "hint-without-ack", "lost", 5,
 			"isolate n1; put alice n1 cart tea w=1; wait 15s; check",
 		},
 		{
-			"Let a delete overtake its value", bug.ContextNotJoined, "revived", 3,
+			"Let a delete overtake its value", "context-not-joined", "revived", 3,
 			"isolate n3; put alice n1 cart tea; wait 1s; delete alice n3 cart w=1; wait 3s; check",
 		},
 		{
-			"Acknowledge a duplicate", bug.NoopAtOnce, "lost", 3,
+			"Acknowledge a duplicate", "noop-at-once", "lost", 3,
 			`isolate n3; slow n2 10s; put alice n1 cart tea; wait 700ms
 			kill n2; wipe n1; wait 3s; check`,
 		},
 		{
-			"Count again from an old disk", bug.ContinueEpoch, "lost", 3,
+			"Count again from an old disk", "continue-epoch", "lost", 3,
 			`put alice n1 cart tea; wait 1s; snapshot n1; put alice n1 cart coffee; wait 1s; put alice n1 cart cocoa; wait 1s
 			isolate n1; revert n1; wait 2s; put bob n1 cart milk w=1; wait 3s; check`,
 		},
 		{
-			"Restore an old disk", bug.ServeOldDisk, "revived", 3,
+			"Restore an old disk", "serve-old-disk", "revived", 3,
 			`put alice n1 cart tea; wait 1s; snapshot n3; delete alice n1 cart; wait 8m
 			isolate n3; revert n3; wait 2s; get bob n3 cart r=1; wait 3s; check`,
 		},
 		{
-			"Remove a tombstone while an owner is down", bug.ReapWithoutSilent, "revived", 3,
+			"Remove a tombstone while an owner is down", "reap-without-silent", "revived", 3,
 			`put alice n1 cart tea; wait 1s; isolate n3; delete alice n1 cart; wait 100ms
 			kill n1; kill n3; connect n3; start n1; wait 10m; start n3; wait 5s; check`,
 		},
 		{
-			"Remove a tombstone while a hint waits", bug.ReapWithoutOthers, "revived", 5,
+			"Remove a tombstone while a hint waits", "reap-without-others", "revived", 5,
 			`kill n5; wait 15s; put alice n4 cart tea w=3; wait 1s; kill n1; start n5; wait 5s
 			delete alice n4 cart; wait 8m; start n1; wait 5s; check`,
 		},

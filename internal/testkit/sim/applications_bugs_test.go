@@ -10,7 +10,7 @@ import (
 )
 
 func TestTwoTypesNeedTheirRule(t *testing.T) {
-	bug.Set(bug.DropHiddenType)
+	bug.Set("drop-hidden-type")
 	t.Cleanup(func() { bug.Set(bug.None) })
 	if r := twoTypesInACut(t); !slices.Contains(r.Checkers(), "not lost") {
 		t.Errorf("the model has not found the bug: %v", r.Violations)

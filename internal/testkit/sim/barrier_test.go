@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -32,18 +31,18 @@ func barrierScenarios() []coretest.Scenario {
 		}}
 	}
 	return []coretest.Scenario{
-		scenario("crash-before-marker", bug.BarrierTrustsMarkers, 3, (*drainStage).crashBeforeMarker),
-		scenario("more-owners-than-target", bug.BarrierPairsOwners, 5, (*drainStage).moreOwnersThanTarget),
-		scenario("full-owner-across", bug.CountPartialExchange, 3, func(s *drainStage) { s.fullOwner(0, 0) }),
-		scenario("full-owner-is-sent", bug.CountPartialExchange, 3, func(s *drainStage) { s.fullOwner(0, 1) }),
-		scenario("full-owner-fetches", bug.CountPartialExchange, 3, func(s *drainStage) { s.fullOwner(1, 0) }),
-		scenario("compared-not-durable", bug.BarrierSkipsSync, 3, (*drainStage).comparedNotDurable),
-		scenario("one-owner-in-target", bug.BarrierSkipsSpread, 3, (*drainStage).crashBeforeMarker),
-		scenario("only-in-hints", bug.BarrierSkipsHints, 3, (*drainStage).onlyInHints),
-		scenario("drain-with-dead-node", bug.DrainSkipsDead, 3, (*drainStage).deadNode),
-		scenario("write-after-drain", bug.DrainServes, 3, (*drainStage).writeAfterDrain),
-		scenario("write-during-drain", bug.DrainSkipsRequests, 3, (*drainStage).writeDuringDrain),
-		scenario("drained-then-restored", bug.DrainOutlivesRestart, 3, (*drainStage).drainedThenRestored),
+		scenario("crash-before-marker", "barrier-trusts-markers", 3, (*drainStage).crashBeforeMarker),
+		scenario("more-owners-than-target", "barrier-pairs-owners", 5, (*drainStage).moreOwnersThanTarget),
+		scenario("full-owner-across", "count-partial-exchange", 3, func(s *drainStage) { s.fullOwner(0, 0) }),
+		scenario("full-owner-is-sent", "count-partial-exchange", 3, func(s *drainStage) { s.fullOwner(0, 1) }),
+		scenario("full-owner-fetches", "count-partial-exchange", 3, func(s *drainStage) { s.fullOwner(1, 0) }),
+		scenario("compared-not-durable", "barrier-skips-sync", 3, (*drainStage).comparedNotDurable),
+		scenario("one-owner-in-target", "barrier-skips-spread", 3, (*drainStage).crashBeforeMarker),
+		scenario("only-in-hints", "barrier-skips-hints", 3, (*drainStage).onlyInHints),
+		scenario("drain-with-dead-node", "drain-skips-dead", 3, (*drainStage).deadNode),
+		scenario("write-after-drain", "drain-serves", 3, (*drainStage).writeAfterDrain),
+		scenario("write-during-drain", "drain-skips-requests", 3, (*drainStage).writeDuringDrain),
+		scenario("drained-then-restored", "drain-outlives-restart", 3, (*drainStage).drainedThenRestored),
 	}
 }
 

@@ -11,20 +11,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // In these scenarios A, B and C own the key k, and the spare D replaces A. F and G share a zone with A, and so no partition.
 func bystanderScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "cut-off-bystander", Bug: bug.HintToFormerOwner, Run: cutOffBystander},
-		{Name: "dead-new-owner", Bug: bug.SkipDeadOwner, Run: deadNewOwner},
-		{Name: "dead-owner-new-quorums", Bug: bug.SkipAtNewQuorums, Run: deadOwnerNewQuorums},
-		{Name: "replace-lost", Bug: bug.SkipDeadHints, Run: replaceLost},
-		{Name: "replace-unfilled", Bug: bug.ReplaceRefill, Run: replaceUnfilled},
-		{Name: "disk-lost-in-change", Bug: bug.SkipBesideLostCopy, Run: diskLostInChange},
-		{Name: "dead-voters", Bug: bug.MoveToDeadVoters, Run: deadVoters},
+		{Name: "cut-off-bystander", Bug: "hint-to-former-owner", Run: cutOffBystander},
+		{Name: "dead-new-owner", Bug: "skip-dead-owner", Run: deadNewOwner},
+		{Name: "dead-owner-new-quorums", Bug: "skip-at-new-quorums", Run: deadOwnerNewQuorums},
+		{Name: "replace-lost", Bug: "skip-dead-hints", Run: replaceLost},
+		{Name: "replace-unfilled", Bug: "replace-refill", Run: replaceUnfilled},
+		{Name: "disk-lost-in-change", Bug: "skip-beside-lost-copy", Run: diskLostInChange},
+		{Name: "dead-voters", Bug: "move-to-dead-voters", Run: deadVoters},
 	}
 }
 

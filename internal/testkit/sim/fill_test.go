@@ -12,7 +12,6 @@ import (
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -20,30 +19,30 @@ import (
 // the rules for new disks keep x.
 func fillScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "empty-disk-read", Bug: bug.JoinFilled, Run: emptyDiskRead},
-		{Name: "empty-disk-read", Bug: bug.CountUnfilled, Run: emptyDiskRead},
-		{Name: "damaged-block-read", Bug: bug.DiscardFilled, Run: damagedBlockRead},
-		{Name: "last-copies-kept", Bug: bug.RemoveKeptEarly, Run: lastCopiesKept},
-		{Name: "new-disk-beside-kept", Bug: bug.FillBesideKept, Run: newDiskBesideKept},
-		{Name: "reap-beside-kept", Bug: bug.ReapBesideKept, Run: reapBesideKept},
-		{Name: "last-tombstone-kept", Bug: bug.ForgetKeptTombstone, Run: lastTombstoneKept},
-		{Name: "search-beside-kept", Bug: bug.SearchBesideKept, Run: searchBesideKept},
-		{Name: "stop-with-kept", Bug: bug.StopWithKept, Run: stopWithKept},
-		{Name: "empty-disk-overwrite", Bug: bug.CompareUnfilled, Run: emptyDiskOverwrite},
-		{Name: "slow-disk-overwrite", Bug: bug.CompareUnfilled, Run: slowDiskOverwrite},
-		{Name: "refill-two-sources", Bug: bug.PullFromOne, Run: refillTwoSources},
-		{Name: "refill-hint", Bug: bug.SkipHints, Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 0) }},
-		{Name: "refill-dead-fallback", Bug: bug.SkipDeadHints, Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 5*time.Minute) }},
-		{Name: "refill-old-vote", Bug: bug.PullBesideOldVote, Run: refillOldVote},
-		{Name: "reap-unfilled", Bug: bug.ReapUnfilled, Run: reapUnfilled},
-		{Name: "disks-in-turn", Bug: bug.StopBesideUnfilled, Run: disksInTurn},
-		{Name: "two-unfilled-stop", Bug: bug.StopBesideUnfilled, Run: twoUnfilledStop},
-		{Name: "lost-hint-then-stop", Bug: bug.StopUncompared, Run: lostHintThenStop},
-		{Name: "remove-beside-unfilled", Bug: bug.RemoveBesideUnfilled, Run: removeBesideUnfilled},
-		{Name: "leave-beside-unfilled", Bug: bug.LeaveBesideUnfilled, Run: leaveBesideUnfilled},
-		{Name: "outdated-read", Bug: bug.FillUnadmitted, Run: outdatedRead},
-		{Name: "outdated-write", Bug: bug.WriteWithoutVoters, Run: outdatedWrite},
-		{Name: "unadmitted-write", Bug: bug.WriteWithoutVoters, Run: unadmittedWrite},
+		{Name: "empty-disk-read", Bug: "join-filled", Run: emptyDiskRead},
+		{Name: "empty-disk-read", Bug: "count-unfilled", Run: emptyDiskRead},
+		{Name: "damaged-block-read", Bug: "discard-filled", Run: damagedBlockRead},
+		{Name: "last-copies-kept", Bug: "remove-kept-early", Run: lastCopiesKept},
+		{Name: "new-disk-beside-kept", Bug: "fill-beside-kept", Run: newDiskBesideKept},
+		{Name: "reap-beside-kept", Bug: "reap-beside-kept", Run: reapBesideKept},
+		{Name: "last-tombstone-kept", Bug: "forget-kept-tombstone", Run: lastTombstoneKept},
+		{Name: "search-beside-kept", Bug: "search-beside-kept", Run: searchBesideKept},
+		{Name: "stop-with-kept", Bug: "stop-with-kept", Run: stopWithKept},
+		{Name: "empty-disk-overwrite", Bug: "compare-unfilled", Run: emptyDiskOverwrite},
+		{Name: "slow-disk-overwrite", Bug: "compare-unfilled", Run: slowDiskOverwrite},
+		{Name: "refill-two-sources", Bug: "pull-from-one", Run: refillTwoSources},
+		{Name: "refill-hint", Bug: "skip-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 0) }},
+		{Name: "refill-dead-fallback", Bug: "skip-dead-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 5*time.Minute) }},
+		{Name: "refill-old-vote", Bug: "pull-beside-old-vote", Run: refillOldVote},
+		{Name: "reap-unfilled", Bug: "reap-unfilled", Run: reapUnfilled},
+		{Name: "disks-in-turn", Bug: "stop-beside-unfilled", Run: disksInTurn},
+		{Name: "two-unfilled-stop", Bug: "stop-beside-unfilled", Run: twoUnfilledStop},
+		{Name: "lost-hint-then-stop", Bug: "stop-uncompared", Run: lostHintThenStop},
+		{Name: "remove-beside-unfilled", Bug: "remove-beside-unfilled", Run: removeBesideUnfilled},
+		{Name: "leave-beside-unfilled", Bug: "leave-beside-unfilled", Run: leaveBesideUnfilled},
+		{Name: "outdated-read", Bug: "fill-unadmitted", Run: outdatedRead},
+		{Name: "outdated-write", Bug: "write-without-voters", Run: outdatedWrite},
+		{Name: "unadmitted-write", Bug: "write-without-voters", Run: unadmittedWrite},
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -18,12 +17,12 @@ import (
 // In these scenarios A and B own the key k, and H is its only fallback under a limit of one. F is one of the four other nodes.
 func holderScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "store-anywhere", Bug: bug.StoreAnywhere, Run: storeAnywhere},
-		{Name: "former-holder-dies", Bug: bug.ReleaseAtOnce, Run: formerHolderDies},
-		{Name: "released-then-restored", Bug: bug.ReleaseEarly, Run: releasedThenRestored},
-		{Name: "carry-former-holder", Bug: bug.CarryFormerHolder, Run: func(t *testing.T) string { t.Helper(); return carryFormerHolder(t, 1) }},
-		{Name: "carry-holder-again", Bug: bug.CarryFormerHolder, Run: func(t *testing.T) string { t.Helper(); return carryFormerHolder(t, ring.AllFallbacks) }},
-		{Name: "holders-cut-off", Bug: bug.ReleasesInMinority, Run: holdersCutOff},
+		{Name: "store-anywhere", Bug: "store-anywhere", Run: storeAnywhere},
+		{Name: "former-holder-dies", Bug: "release-at-once", Run: formerHolderDies},
+		{Name: "released-then-restored", Bug: "release-early", Run: releasedThenRestored},
+		{Name: "carry-former-holder", Bug: "carry-former-holder", Run: func(t *testing.T) string { t.Helper(); return carryFormerHolder(t, 1) }},
+		{Name: "carry-holder-again", Bug: "carry-former-holder", Run: func(t *testing.T) string { t.Helper(); return carryFormerHolder(t, ring.AllFallbacks) }},
+		{Name: "holders-cut-off", Bug: "releases-in-minority", Run: holdersCutOff},
 	}
 }
 

@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func leaveScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "one-successor", Bug: bug.PassToFewer, Run: oneSuccessor},
-		{Name: "cut-off-planner", Bug: bug.PlanAlone, Run: cutOffPlanner},
+		{Name: "one-successor", Bug: "pass-to-fewer", Run: oneSuccessor},
+		{Name: "cut-off-planner", Bug: "plan-alone", Run: cutOffPlanner},
 	}
 }
 

@@ -11,10 +11,10 @@ import (
 // TestLostDatacentreNeedsItsRule checks that a disk which the others have never heard of brings deleted values back.
 func TestLostDatacentreNeedsItsRule(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
-	bug.Set(bug.RemoveKnownDisks)
+	bug.Set("remove-known-disks")
 	bad := lostDatacentre(t)
 	if bad == "" {
-		t.Errorf("no failure with the bug %v", bug.RemoveKnownDisks)
+		t.Errorf("no failure with the bug %v", "remove-known-disks")
 	}
 	t.Log(bad)
 }

@@ -26,7 +26,7 @@ func diskScenarios() []diskScenario {
 	return []diskScenario{
 		{ // A restored disk lacks recent mints, and the node mints again before it learns of
 			// them.
-			name: "restored-disk-mints", bug: bug.ContinueEpoch, checker: "equal dots",
+			name: "restored-disk-mints", bug: "continue-epoch", checker: "equal dots",
 			faults: []Fault{
 				{At: 4 * time.Minute, For: time.Second, Kind: Restore, Nodes: thirdNode, By: 20 * time.Second},
 				{At: 4*time.Minute + time.Second, For: 20 * time.Second, Kind: Isolate, Nodes: thirdNode},
@@ -35,12 +35,12 @@ func diskScenarios() []diskScenario {
 			want: func(s *LostDiskStats) bool { return s.YoungCopies == 2 && s.SetAside == 0 && s.Versions > 0 },
 		},
 		{ // The restored disk has keys that were removed meanwhile.
-			name: "removal-then-restore", bug: bug.ServeOldDisk, checker: "old disk",
+			name: "removal-then-restore", bug: "serve-old-disk", checker: "old disk",
 			faults: []Fault{{At: 11 * time.Minute, For: time.Second, Kind: Restore, Nodes: thirdNode, By: id.MaxDiskAge + time.Minute}},
 			want:   func(s *LostDiskStats) bool { return s.OldCopies == 1 && s.SetAside == 1 },
 		},
 		{ // As before, and for a minute only clients reach the node.
-			name: "set-aside-too-much", bug: bug.ServeBeforeConfirmation, checker: "old disk",
+			name: "set-aside-too-much", bug: "serve-before-confirmation", checker: "old disk",
 			faults: []Fault{
 				{At: 11 * time.Minute, For: 5 * time.Second, Kind: Restore, Nodes: thirdNode, By: id.MaxDiskAge + time.Minute},
 				{At: 11*time.Minute + time.Second, For: time.Minute, Kind: Isolate, Nodes: thirdNode},
@@ -48,12 +48,12 @@ func diskScenarios() []diskScenario {
 			want: func(s *LostDiskStats) bool { return s.OldCopies == 1 && s.SetAside == 1 },
 		},
 		{ // The machine's clock was restored with the old disk.
-			name: "old-disk-and-clock", bug: bug.TrustClock, checker: "old disk",
+			name: "old-disk-and-clock", bug: "trust-clock", checker: "old disk",
 			faults: oldClock(Fault{At: 11 * time.Minute, For: time.Second, Kind: Restore, Nodes: thirdNode, By: 8 * time.Minute}),
 			want:   func(s *LostDiskStats) bool { return s.OldCopies == 1 && s.SetAside == 1 },
 		},
 		{ // As before, and for a minute the node reaches no peer, while clients write to it.
-			name: "late-proof", bug: bug.DropNewWrites, checker: "set aside",
+			name: "late-proof", bug: "drop-new-writes", checker: "set aside",
 			faults: oldClock(
 				Fault{At: 11 * time.Minute, For: time.Second, Kind: Restore, Nodes: thirdNode, By: 8 * time.Minute},
 				Fault{At: 11*time.Minute + 500*time.Millisecond, For: time.Minute, Kind: Isolate, Nodes: thirdNode},

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -14,13 +13,13 @@ import (
 // In these scenarios A, B and C own the key k. The disks of A and B are copied while k has the value v.
 func oldDiskScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "carry-own-versions", Bug: bug.CarryOwnVersions, Run: carryOwnVersions},
-		{Name: "carry-beside-old-peer", Bug: bug.CarryOwnVersions, Run: carryBesideOldPeer},
-		{Name: "overwrite-proof", Bug: bug.OverwriteProof, Run: overwriteProof},
-		{Name: "trust-unverified", Bug: bug.TrustUnverified, Run: trustUnverified},
-		{Name: "empty-witness", Bug: bug.EmptyWitness, Run: refillBesideOldDisk},
-		{Name: "refill-from-unverified", Bug: bug.RefillFromUnverified, Run: refillBesideOldDisk},
-		{Name: "reap-unverified", Bug: bug.ReapUnverified, Run: reapUnverified},
+		{Name: "carry-own-versions", Bug: "carry-own-versions", Run: carryOwnVersions},
+		{Name: "carry-beside-old-peer", Bug: "carry-own-versions", Run: carryBesideOldPeer},
+		{Name: "overwrite-proof", Bug: "overwrite-proof", Run: overwriteProof},
+		{Name: "trust-unverified", Bug: "trust-unverified", Run: trustUnverified},
+		{Name: "empty-witness", Bug: "empty-witness", Run: refillBesideOldDisk},
+		{Name: "refill-from-unverified", Bug: "refill-from-unverified", Run: refillBesideOldDisk},
+		{Name: "reap-unverified", Bug: "reap-unverified", Run: reapUnverified},
 	}
 }
 

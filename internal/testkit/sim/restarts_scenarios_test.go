@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -18,17 +17,17 @@ import (
 // restartScenarios has the cases of TestRestarts that need a rule, and restarts that the enumeration does not include.
 func restartScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "removed-source", Bug: bug.TrustAnySeed, Run: playCase("replaced/short-outage/n3=intact,n1=empty,n2=intact,n4=intact")},
-		{Name: "removed-voter", Bug: bug.AcceptRemovedSource, Run: removedVoter},
-		{Name: "removed-voter", Bug: bug.ProvisionalVouch, Run: removedVoter},
-		{Name: "removed-voter", Bug: bug.IgnoreOlderRemoval, Run: removedVoter},
-		{Name: "inherited-source", Bug: bug.ForgetSources, Run: inheritedSource},
-		{Name: "source-removed-later", Bug: bug.SetAsideKnownDisk, Run: sourceRemovedLater},
-		{Name: "last-copy-at-next-owner", Bug: bug.SalvageOldOwners, Run: playCase("n-raised-without-member/long-outage/n4=empty,n1=empty,n2=empty,n3=intact")},
-		{Name: "overlapping-restart", Bug: bug.MemoryWaits, Run: playCase("formed-3/memory/n1=stop,n2=stop,n1=empty,n3=stop,n2=empty,n3=empty")},
-		{Name: "silent-seed", Bug: bug.RecoverWithoutSeeds, Run: waitsForOperator(func(o *node.Options) { o.Seeds = append(o.Seeds, "n9:7171") })},
-		{Name: "member-with-disk", Bug: bug.RecoverWithDisks, Run: waitsForOperator(func(o *node.Options) { o.InMemory = false })},
-		{Name: "restart-by-probe", Bug: bug.ReadyWithoutGuarded, Run: restartByProbe},
+		{Name: "removed-source", Bug: "trust-any-seed", Run: playCase("replaced/short-outage/n3=intact,n1=empty,n2=intact,n4=intact")},
+		{Name: "removed-voter", Bug: "accept-removed-source", Run: removedVoter},
+		{Name: "removed-voter", Bug: "provisional-vouch", Run: removedVoter},
+		{Name: "removed-voter", Bug: "ignore-older-removal", Run: removedVoter},
+		{Name: "inherited-source", Bug: "forget-sources", Run: inheritedSource},
+		{Name: "source-removed-later", Bug: "set-aside-known-disk", Run: sourceRemovedLater},
+		{Name: "last-copy-at-next-owner", Bug: "salvage-old-owners", Run: playCase("n-raised-without-member/long-outage/n4=empty,n1=empty,n2=empty,n3=intact")},
+		{Name: "overlapping-restart", Bug: "memory-waits", Run: playCase("formed-3/memory/n1=stop,n2=stop,n1=empty,n3=stop,n2=empty,n3=empty")},
+		{Name: "silent-seed", Bug: "recover-without-seeds", Run: waitsForOperator(func(o *node.Options) { o.Seeds = append(o.Seeds, "n9:7171") })},
+		{Name: "member-with-disk", Bug: "recover-with-disks", Run: waitsForOperator(func(o *node.Options) { o.InMemory = false })},
+		{Name: "restart-by-probe", Bug: "ready-without-guarded", Run: restartByProbe},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestUpgradeNeedsItsRule(t *testing.T) {
-	bug.Set(bug.AgreeWithoutDead)
+	bug.Set("agree-without-dead")
 	t.Cleanup(func() { bug.Set(bug.None) })
 	if r := upgradeBesideDeadNode(core.FormatGuarded); !slices.Contains(r.Checkers(), "format") {
 		t.Errorf("the checker of formats has not found the bug: %v", r.Violations)

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
@@ -84,12 +83,12 @@ func TestLateProposalChangesNothing(t *testing.T) {
 
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "guarded-old-disk", Bug: bug.GuardedOldDisk, Run: func(t *testing.T) string {
+		{Name: "guarded-old-disk", Bug: "guarded-old-disk", Run: func(t *testing.T) string {
 			return losesVote(t, func(f *first, _ *core.ShardReport) { f.disk.Reverted = true })
 		}},
-		{Name: "guarded-wiped-disk", Bug: bug.GuardedWipedDisk, Run: wipedDisk},
-		{Name: "guarded-young-disk", Bug: bug.GuardedYoungDisk, Run: youngDisk},
-		{Name: "guarded-vote-early", Bug: bug.GuardedVoteEarly, Run: youngDisk},
+		{Name: "guarded-wiped-disk", Bug: "guarded-wiped-disk", Run: wipedDisk},
+		{Name: "guarded-young-disk", Bug: "guarded-young-disk", Run: youngDisk},
+		{Name: "guarded-vote-early", Bug: "guarded-vote-early", Run: youngDisk},
 	}
 }
 

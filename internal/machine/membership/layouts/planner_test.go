@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
@@ -60,7 +59,7 @@ func TestPlansOfOthers(t *testing.T) {
 }
 
 func scenarios() []coretest.Scenario {
-	return []coretest.Scenario{{Name: "planner-behind", Bug: bug.PlanBehind, Run: plannerBehind}}
+	return []coretest.Scenario{{Name: "planner-behind", Bug: "plan-behind", Run: plannerBehind}}
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }

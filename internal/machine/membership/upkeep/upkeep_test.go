@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
@@ -69,7 +68,7 @@ func TestReadsMoveWhenANewDatacentreIsFilled(t *testing.T) {
 }
 
 func scenarios() []coretest.Scenario {
-	return []coretest.Scenario{{Name: "replaced-plan", Bug: bug.MoveReplacedPlan, Run: replacedPlan}}
+	return []coretest.Scenario{{Name: "replaced-plan", Bug: "move-replaced-plan", Run: replacedPlan}}
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }

@@ -1,0 +1,300 @@
+- name: salvage-old-owners
+  mistake: After an accepted loss, guarded keys are copied only from their old owners.
+  edits:
+    - in: machine/guarded.copier.sourceGroups
+      skip: if g.Forced
+
+- name: guarded-volatile-promise
+  mistake: An owner answers before its promise is durable.
+  edits:
+    - in: machine/guarded.Machine.prepare
+      skip: v.batch =
+
+- name: guarded-volatile-value
+  mistake: An owner answers before the state that it has accepted is durable.
+  edits:
+    - in: machine/guarded.Machine.accept
+      after: batch :=
+      code: batch = 0
+
+- name: guarded-same-ballot
+  mistake: An owner promises a ballot again, for example to a proposer that has restarted.
+  search: {plans: guarded, seeds: 20, checkers: [linearizable], first: [1]}
+  edits:
+    - in: machine/guarded.vote.mayPromise
+      start: return q.Last >= v.highest()
+
+- name: guarded-one-group
+  mistake: A round needs a majority in the older live group only.
+  edits:
+    - in: machine/guarded.poll.majority
+      after: live :=
+      code: live = live[:1]
+
+- name: guarded-old-rounds
+  mistake: An owner votes in rounds by older guards.
+  edits:
+    - in: machine/guarded.Machine.compareGuard
+      condition: order < 0
+      code: 'false'
+
+- name: guarded-low-ballot
+  mistake: The ballots of a newer guard need not be higher than those of older ones.
+  edits:
+    - in: machine/guarded.Machine.firstBallot
+      start: return core.FirstBallot(1)
+
+- name: guarded-one-source
+  mistake: A new owner copies from one old owner.
+  edits:
+    - in: machine/guarded.copier.hasEnoughAnswers
+      after: needed :=
+      code: needed = 1
+
+- name: guarded-copy-refused
+  mistake: A new owner does not store a copy below its promise.
+  edits:
+    - in: machine/guarded.copier.store
+      after: isNeeded :=
+      code: isNeeded = isNeeded && s.Ballot >= v.promised
+
+- name: guarded-stay-uncopied
+  mistake: An owner that stays among fewer owners copies nothing.
+  edits:
+    - in: machine/guarded.copier.restart
+      after: if !g.Copies
+      code: if g.Live[0].Owns(m.disk(), p) { continue }
+
+- name: guarded-old-records
+  mistake: A new owner uses the records from an earlier time as owner.
+  edits:
+    - in: machine/guarded.Machine.tenure
+      skip: if becomesOwner
+
+- name: guarded-wall-ttl
+  mistake: A value with a TTL expires by the proposer's wall clock.
+  edits:
+    - in: machine/guarded.Machine.dropTTL
+      skip: if m.view.Agreed
+
+- name: guarded-one-age
+  mistake: A value expires when one owner reports its age.
+  edits:
+    - in: machine/guarded.rounds.agreesOnExpiry
+      condition: r.majority(agrees)
+      code: 'true'
+
+- name: guarded-expiry-overwrites
+  mistake: A change of the expiry writes the value that it has read, although another write has come between.
+  search: {plans: guarded, seeds: 20, checkers: [linearizable], first: [1]}
+  edits:
+    - in: machine/guarded.request.writeAgain
+      after: w :=
+      code: if v.Version != 0 { w.If = core.IfExists }
+
+- name: guarded-age-anew
+  mistake: The age of a value begins again when an owner accepts it again.
+  edits:
+    - in: machine/guarded.Machine.store
+      before: '*r = record'
+      code: age = 0
+
+- name: guarded-late-write
+  mistake: A write that was delayed in the network gets its time anew.
+  edits:
+    - in: machine/guarded.Machine.proposeFor
+      skip: p.deadline = min
+
+- name: guarded-answer-early
+  mistake: A client gets an error while another node may still begin its write.
+  edits:
+    - in: machine/guarded.request.fail
+      skip: if w.until >
+
+- name: guarded-forget-promise
+  mistake: A proposer forgets the higher promise of an owner if it has won with the others.
+  edits:
+    - in: machine/guarded.Machine.notePromise
+      start: return
+
+- name: guarded-erase-promise
+  mistake: An owner forgets its promise with the record.
+  edits:
+    - in: machine/guarded.Machine.keepPromise
+      start: return
+
+- name: guarded-erase-early
+  mistake: Owners erase a record when a majority has the empty state.
+  edits:
+    - in: machine/guarded.erasure.settle
+      skip: if !allAccepted
+
+- name: guarded-repeat
+  mistake: A repeated write of a guarded key is executed again.
+  search: {plans: guarded, seeds: 20, checkers: [linearizable]}
+  edits:
+    - in: machine/guarded.state.write
+      skip: return from.outcomes[i]
+
+- name: guarded-loss-unstored
+  mistake: The outcome of a failed condition is not stored.
+  edits:
+    - in: machine/guarded.state.write
+      after: if s.tryWrite
+      code: if done.version == 0 { return done.result() }
+
+- name: guarded-read-undecided
+  mistake: A read answers with the newest state although no majority has it.
+  edits:
+    - in: machine/guarded.rounds.endRead
+      skip: if !r.majority
+
+- name: guarded-list-undecided
+  mistake: A list shows or omits a key by its newest state, although no majority has decided that.
+  search: {plans: guarded, seeds: 40, checkers: [linearizable], first: [29]}
+  edits:
+    - in: machine/guarded.listing.needsDecision
+      start: return false
+
+- name: guarded-list-volatile
+  mistake: An owner shows a list states that are not durable.
+  edits:
+    - in: machine/guarded.Machine.scannedBatch
+      start: return 0
+
+- name: guarded-copy-decides
+  mistake: The copy of an undecided state counts as a vote for it.
+  edits:
+    - in: machine/guarded.copier.mayBeOutbid
+      start: return false
+
+- name: guarded-end-unstored
+  mistake: A read shows a value as expired without deciding that.
+  edits:
+    - in: machine/guarded.rounds.endRead
+      replace: if r.agreesOnExpiry
+      code: if r.agreesOnExpiry(now) { r.succeed(now, new(core.GuardedValue), out); return }
+
+- name: missing-without-stamp
+  mistake: Each missing guarded key has the stamp 0.
+  edits:
+    - in: machine/guarded.state.deriveStamp
+      start: if !s.value.Exists() { s.stamp = 0; return }
+
+- name: read-keys-not-held
+  mistake: A transaction checks the guarded keys that it has only read, and does not hold them.
+  edits:
+    - in: server/redis/batch.attempt.step
+      start: if a.phase == holding && !a.writes(i) { return s }
+    - in: server/redis/batch.attempt.noteHolds
+      condition: results[n].Outcome != core.NotWritten
+      code: 'true'
+
+- name: abort-keeps-stamp
+  mistake: The abort of a transaction leaves the stamp of its last key unchanged.
+  edits:
+    - in: machine/guarded.state.abort
+      start: return
+
+- name: receipt-dropped-early
+  mistake: A receipt is dropped although a hold may not have ended.
+  edits:
+    - in: server/redis/batch.Across.Finish
+      skip: a.cleanUpFailed =
+
+- name: held-value-expires
+  mistake: A guarded value expires while a transaction holds it.
+  edits:
+    - in: machine/guarded.rounds.agreesOnExpiry
+      skip: if r.next.hold
+
+- name: cache-evicts-newer
+  mistake: An eviction removes whatever version the key has.
+  edits:
+    - in: machine/guarded.state.evict
+      skip: if s.value.Version
+
+- name: cache-evicts-held
+  mistake: An eviction removes a value that a transaction holds.
+  edits:
+    - in: machine/guarded.state.evict
+      skip: if s.hold
+
+- name: cache-evicts-locally
+  mistake: An owner evicts a key by removing its own record.
+  search: {plans: caches, seeds: 20, checkers: [linearizable]}
+  edits:
+    - in: machine/guarded.evictor.begin
+      before: ev :=
+      code: 'm.noteCacheWrite(now, v.key, own.state, &record{since: own.since}, out); m.records.put(v.key.Data(), nil, out); return 0'
+
+- name: cache-keeps-stamp
+  mistake: An eviction leaves the stamp of its key unchanged.
+  edits:
+    - in: machine/guarded.state.evict
+      start: stamp = s.stamp
+
+- name: cache-evicts-behind
+  mistake: An owner that was down evicts before it has caught up.
+  edits:
+    - in: machine/guarded.evictor.isIdle
+      start: return !e.needsMore()
+
+- name: rerun-after-unknown
+  mistake: A transaction runs again after its commit had an unknown outcome.
+  edits:
+    - in: server/redis/batch.Across.giveUp
+      after: a.enter(ended)
+      code: return 0
+
+- name: shared-commit-rerun
+  mistake: After a shared commit with an unknown outcome, the transactions without the last key run again.
+  edits:
+    - in: server/redis/batch.Across.giveUp
+      after: a.enter(ended)
+      code: return q.failJobsWith(now, failedKeys, r)
+
+- name: first-keys-checked
+  mistake: A large transaction that only reads replies after it has checked its first keys.
+  edits:
+    - in: server/redis/batch.Across.proceed
+      start: if q.attempt.phase == checking { q.attempt.remaining = nil }
+
+- name: failed-install-forgotten
+  mistake: A large transaction drops its receipt if it has ended its last holds.
+  edits:
+    - in: server/redis/batch.Across.Finish
+      start: q.attempt.cleanUpFailed = false
+
+- name: large-before-format
+  mistake: A large transaction begins before the members have agreed on its format.
+  edits:
+    - in: machine/guarded.formatOf
+      condition: step.Large
+      code: 'false'
+
+- name: abort-erased
+  mistake: The record of a missing key is erased while an aborted transaction can still send its commit.
+  edits:
+    - in: machine/guarded.state.abort
+      skip: s.aborted =
+
+- name: commit-any-time
+  mistake: A transaction may begin its commit at any time after its reads.
+  edits:
+    - in: server/redis/batch.attempt.request
+      skip: q.Guarded.Until =
+
+- name: receipt-undecided
+  mistake: The sweeper trusts a receipt that only its own node may have accepted.
+  edits:
+    - in: machine/guarded.onSuccess
+      condition: a.Code == core.CodeOK
+      code: 'true'
+
+- name: guarded-wrong-clock
+  mistake: A proposer with a wrong clock judges whether a value has expired.
+  edits:
+    - in: machine/guarded.rounds.decode
+      condition: r.next.needsWallClock()
+      code: 'false'
