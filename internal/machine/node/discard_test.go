@@ -34,7 +34,7 @@ func TestSingleNodeDiscardsOnlyDerivedRecords(t *testing.T) {
 		{core.TreeKey(3), nil, nil},
 		{core.HintTallyKey(3), nil, nil},
 		{core.TenureKey(3), nil, nil}, // the cluster has never had guarded keys
-		{core.JournalKey{Shards: 2}.Bytes(), nil, trees},
+		{core.OrdinaryTrees.JournalKey(core.JournalKey{Shards: 2}), nil, trees},
 		{core.DueKey(3, core.DueDrop, 1, newKey("k").Data()), nil, []string{string(core.DueKey(3, core.DueMark, 0, nil))}},
 	} {
 		plan, err := node.PlanDiscard(d, "n1", core.Lost{{From: one.key, To: append(one.key, 0)}}, 5)
