@@ -79,7 +79,7 @@ func (s diskScenario) run() *Report {
 	p := NewPlan(1, 15*time.Minute)
 	p.Initial, p.Nodes, p.N, p.R, p.W = 3, 3, 3, 1, 1
 	p.Strict, p.HintsOnly, p.VaryQuorums, p.NoWarmup, p.Warmup = false, false, false, false, time.Minute
-	p.AntiEntropy, p.Noise = 30*time.Second, Fault{}
+	p.AntiEntropy, p.Noise, p.PrefetchTime = 30*time.Second, Fault{}, 0
 	p.HintBytes, p.Gossip = unlimitedHints, time.Second
 	p.Keys, p.TypedShare, p.TypedKeys, p.MixedShare, p.MixedKeys = min(p.Keys, 10), 0, 0, 0, 0 // counters that are in use all the time take long to check
 	p.Bursts = []Burst{{For: p.Length}}
