@@ -114,8 +114,14 @@ func guardedSamples() []core.Message {
 		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
-		&core.Scan{Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true},
+		&core.Scan{
+			Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true},
+			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2,
+		},
+		&core.Scanned{
+			Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true,
+			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1,
+		},
 	}
 }
 

@@ -71,6 +71,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Result.Events",
 			"Envelope.Msg.ListOptions.Rows", // see TestRows, like the next one
 			"Envelope.Msg.ListOptions.Collections",
+			"Envelope.Msg.ListOptions.Limit.Only", "Envelope.Msg.ListOptions.Limit.Borrows", // the receiver derives them
 			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
 			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.Contended",
