@@ -25,7 +25,7 @@ func TestThreeNodeCluster(t *testing.T) {
 	c := startCluster(t, 3)
 	c.put(0, "cart", "tea", nil)
 	for i := range c.nodes {
-		c.expect(i, "cart", "tea")
+		c.expectCart(i, "tea")
 	}
 	c.awaitReplicas("cart")
 }
@@ -35,9 +35,9 @@ func TestNodeFailure(t *testing.T) {
 	c := startCluster(t, 3)
 	seen := c.put(2, "cart", "tea", nil)
 	c.fail(2)
-	c.expect(0, "cart", "tea")
+	c.expectCart(0, "tea")
 	c.put(0, "cart", "milk", seen)
-	c.expect(1, "cart", "milk")
+	c.expectCart(1, "milk")
 }
 
 func TestReadYourWrites(t *testing.T) {
@@ -47,7 +47,7 @@ func TestReadYourWrites(t *testing.T) {
 	for i := range 9 {
 		value := fmt.Sprint("version ", i)
 		seen = c.put(i%3, "cart", value, seen, Strict())
-		c.expect((i+1)%3, "cart", value, Strict())
+		c.expectCart((i+1)%3, value, Strict())
 	}
 }
 
@@ -84,7 +84,7 @@ func TestMajorityPartition(t *testing.T) {
 	c := startCluster(t, 3)
 	c.network.isolate(c.nodes[2].Addr())
 	c.put(0, "cart", "tea", nil)
-	c.expect(1, "cart", "tea")
+	c.expectCart(1, "tea")
 	_, err := c.nodes[2].Put(t.Context(), "other", []byte("milk"), nil, WithTimeout(200*time.Millisecond))
 	if !errors.Is(err, ErrQuorum) && !errors.Is(err, ErrTimeout) {
 		t.Errorf("a put in the minority returned %v; want no quorum", err)
@@ -186,11 +186,11 @@ func (c *testCluster) put(i int, key, value string, seen *Context, options ...Op
 	return seen
 }
 
-func (c *testCluster) expect(i int, key, want string, options ...Option) {
+func (c *testCluster) expectCart(i int, want string, options ...Option) {
 	c.t.Helper()
-	got, err := c.nodes[i].Get(c.t.Context(), key, options...)
+	got, err := c.nodes[i].Get(c.t.Context(), "cart", options...)
 	if err != nil || len(got.Values) != 1 || string(got.Values[0].Data) != want {
-		c.t.Fatalf("get of %s through n%d: %+v, %v; want %q", key, i+1, got, err, want)
+		c.t.Fatalf("get of the cart through n%d: %+v, %v; want %q", i+1, got, err, want)
 	}
 }
 

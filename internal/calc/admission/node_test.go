@@ -49,8 +49,13 @@ func TestLimitsHoldForTheNode(t *testing.T) {
 		windows     bool
 		spread, hot int
 	}{
-		{2, true, 8, 4}, {4, true, 8, 4}, {8, true, 8, 4}, {64, true, 64, 4},
-		{2, false, 256, 128}, {4, false, 512, 128}, {64, false, 512, 128},
+		{2, true, 8, 4},
+		{4, true, 8, 4},
+		{8, true, 8, 4},
+		{64, true, 64, 4},
+		{2, false, 256, 128},
+		{4, false, 512, 128},
+		{64, false, 512, 128},
 	} {
 		n := newNode(c.shards, c.windows)
 		spread := n.fill(0)

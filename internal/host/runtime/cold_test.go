@@ -125,13 +125,12 @@ func newColdCluster(t *testing.T, guarded bool, hintBytes uint64) *coldCluster {
 	return c
 }
 
-func (c *coldCluster) do(q *core.Request) core.Result {
+func (c *coldCluster) do(q *core.Request) {
 	c.t.Helper()
 	r := c.members[0].Do(c.t.Context(), q, 30*time.Second)
 	if r.Code != core.CodeOK {
 		c.t.Fatalf("%v ends with %v", q.Op, r.Code)
 	}
-	return r
 }
 
 // write overwrites all keys. A TTL of 0 means none.

@@ -222,7 +222,7 @@ func TestPowerCutDuringParallelWriteBack(t *testing.T) {
 
 	var batch []core.Write
 	want := map[string]string{}
-	for _, key := range strings.Split("abcdefgh", "") {
+	for key := range strings.SplitSeq("abcdefgh", "") {
 		want[key] = strings.Repeat(key, smallMemTable/8)
 		batch = append(batch, pair(key, want[key]))
 	}
