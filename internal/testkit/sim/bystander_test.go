@@ -62,7 +62,12 @@ func (s *fillStage) layouts() core.LayoutState { return s.w.nodes[s.c].view.Layo
 // command gives C a change, and returns when that is decided.
 func (s *fillStage) command(c *core.Change) {
 	s.t.Helper()
-	p := s.w.nodes[s.c]
+	s.commandAt(s.c, c)
+}
+
+func (s *fillStage) commandAt(node int, c *core.Change) {
+	s.t.Helper()
+	p := s.w.nodes[node]
 	before := p.ctl.control.Status().Decisions.Number
 	s.w.input(p, controlLoop, &core.Request{Req: joinReq, Op: core.OpChange, Change: c, Deadline: s.w.mono(p) + operatorPause})
 	s.await("the decision", func() bool { return p.ctl.control.Status().Decisions.Number > before })

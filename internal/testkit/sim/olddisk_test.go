@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -19,6 +20,7 @@ func oldDiskScenarios() []coretest.Scenario {
 		{Name: "trust-unverified", Bug: "trust-unverified", Run: trustUnverified},
 		{Name: "empty-witness", Bug: "empty-witness", Run: refillBesideOldDisk},
 		{Name: "refill-from-unverified", Bug: "refill-from-unverified", Run: refillBesideOldDisk},
+		{Name: "verify-among-known", Bug: "verify-among-known", Run: verifyAmongKnown},
 		{Name: "reap-unverified", Bug: "reap-unverified", Run: reapUnverified},
 	}
 }
@@ -145,6 +147,30 @@ func refillBesideOldDisk(t *testing.T) string {
 	s.restart(s.b)
 	s.do(Request{Node: s.b, Op: core.OpGet, Key: "k"})
 	s.run(time.Minute)
+	return s.expectAside(2)
+}
+
+// verifyAmongKnown: after the disks were copied, C is removed, and joins again with a new disk. A reaches C, and sets its data aside. Then B
+// reaches only A, and hears of the removal before it gets the new record of C.
+func verifyAmongKnown(t *testing.T) string {
+	t.Helper()
+	s := newOldDiskStage(t)
+	s.must(s.Kill(s.c))
+	s.run(time.Minute)
+	s.commandAt(s.a, &core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(s.c)}, Force: true})
+	s.run(changeTime)
+	s.must(s.Start(s.c))
+	s.run(changeTime)
+	s.deleteAndRemove()
+	s.revertPair()
+	s.cut(s.a, []int{s.b}, true)
+	s.cut(s.a, []int{s.c}, false)
+	s.run(time.Minute)
+	s.cut(s.a, []int{s.c}, true)
+	s.cut(s.a, []int{s.b}, false)
+	if s.run(10 * time.Second); !s.w.nodes[s.b].view.Unverified {
+		return "the old copy counts as verified"
+	}
 	return s.expectAside(2)
 }
 

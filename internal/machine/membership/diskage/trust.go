@@ -35,7 +35,13 @@ func (d *Disk) verify(now core.Now) {
 }
 
 func (d *Disk) hasAllPeers(set map[id.Node]bool) bool {
-	return !slices.ContainsFunc(d.roster.Peers, func(p *roster.Peer) bool { return !set[p.Record.ID] })
+	if slices.ContainsFunc(d.roster.Peers, func(p *roster.Peer) bool { return !set[p.Record.ID] }) {
+		return false
+	}
+
+	// The news of a removal can arrive before the record of the member's replacement, which may be the only node that would
+	// expose an old copy.
+	return !d.roster.MayLackMembers()
 }
 
 // needsAnswers reports whether there may be members that this node does not trust.

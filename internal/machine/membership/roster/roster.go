@@ -222,6 +222,20 @@ func (r *Roster) IsKnown(n id.Node) bool {
 	return ok
 }
 
+// MayLackMembers reports whether the decisions or the layouts show that there are members whose records have not arrived yet.
+func (r *Roster) MayLackMembers() bool {
+	decisions, l := &r.topology.Decisions, r.topology.Layouts.Newest()
+	if l == nil {
+		return false
+	}
+	lacksVoter := slices.ContainsFunc(decisions.Voters, func(d decision.Disk) bool {
+		_, removed := decisions.FindRemoved(d)
+		return !r.IsKnown(d.Node) && !removed
+	})
+	lacksOwner := slices.ContainsFunc(l.Members(), func(m ring.Member) bool { return !r.IsKnown(m.ID) && !r.IsGone(m.ID, l) })
+	return lacksVoter || lacksOwner || decisions.HasMovedPast(l.Name())
+}
+
 // IsGone reports whether a member of a layout was removed from the cluster.
 func (r *Roster) IsGone(n id.Node, l *ring.Layout) bool {
 	return !r.IsKnown(n) && l.Has(n) && r.topology.AnyDecisions(func(s *decision.State) bool { return s.IsGone(n, l.Name()) })

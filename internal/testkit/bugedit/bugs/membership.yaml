@@ -104,6 +104,12 @@
     - in: machine/membership/diskage.Disk.noteVerified
       start: d.hasWitness = true
 
+- name: verify-among-known
+  mistake: A disk counts as verified when the members that it knows have confirmed it, although it lacks the records of others.
+  edits:
+    - in: machine/membership/roster.Roster.MayLackMembers
+      start: return false
+
 - name: refill-from-unverified
   mistake: A node that has set an old copy aside takes data from other old copies.
   edits:
