@@ -130,7 +130,7 @@ drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a 
 
 .PHONY: upgrade
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
-	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
+	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade' -skip '$(SKIP_UPGRADES)'
 
 .PHONY: aging
 aging: ## age a cluster by 1,000 rolling restarts and 100 replaced nodes in virtual time, and print what has grown
