@@ -257,6 +257,11 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		c.sendNext(r)
 		return true
 	case dynamov1.Reason_REASON_QUORUM, dynamov1.Reason_REASON_STALE:
+		if f.Reason == dynamov1.Reason_REASON_STALE && r.mayBeginLater(a) {
+			// The node has searched only for the time in which the write could begin.
+			r.late++
+			return r.backsOff()
+		}
 		// Another coordinator may reach replicas that this one cannot.
 		if r.unanswered == 0 && !r.askedAnother && (c.topology.Load().needsOtherDatacentre() || c.budgetFor(r).spend(r)) {
 			r.askedAnother = true
@@ -264,7 +269,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		}
 		return r.unanswered > 0
 	case dynamov1.Reason_REASON_TIMEOUT:
-		if !r.Op.IsWrite() || !a.node.timed.Load() || time.Since(a.sent) >= a.timeout {
+		if !r.mayBeginLater(a) {
 			return false
 		}
 		// Only the time to begin was over. The next attempt takes the place of one that could have waited, so it
@@ -279,6 +284,11 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 	default:
 		return false
 	}
+}
+
+// mayBeginLater reports whether an attempt at a write had a limited time to begin, and has ended before its timeout.
+func (r *request) mayBeginLater(a *attempt) bool {
+	return r.Op.IsWrite() && a.node.timed.Load() && time.Since(a.sent) < a.timeout
 }
 
 // backsOff reports whether the request continues with its open attempts, or else after a pause.

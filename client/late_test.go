@@ -61,6 +61,16 @@ func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
 	}
 }
 
+// The time to begin can end while the node looks for what the session has seen. The write still gets its whole timeout.
+func TestStaleWriteIsSentAgainWithMoreTime(t *testing.T) {
+	cfg := patient()
+	cfg.AttemptTimeout = 10 * time.Second
+	_, c := startTimed(t, cfg, first(3, fails(dynamov1.Reason_REASON_STALE, notWritten), succeeds))
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // When all nodes are slow, many writes are late at once and the retry budget is soon empty. Each of them would have
 // succeeded if it had been allowed to wait.
 func TestLateWriteNeedsNoRetryBudget(t *testing.T) {

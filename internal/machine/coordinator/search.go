@@ -213,3 +213,12 @@ func (s *searching) relayout(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	return s.r.readAgain()
 }
+
+// lateResult returns the result of a write that may no longer begin.
+func (r *request) lateResult() core.Result {
+	if r.from == nil && r.found.searches > 0 {
+		// The search has used up the time. A forwarded write reports that in its refusal, so that its sender can try again.
+		return core.NotExecuted(core.CodeStale)
+	}
+	return core.NotExecuted(core.CodeTimeout)
+}

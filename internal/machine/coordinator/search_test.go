@@ -238,6 +238,31 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 	}
 }
 
+// A change that becomes late during its search names the cause, also if the missing member returns.
+func TestChangeThatIsLateAfterASearchIsStale(t *testing.T) {
+	for _, returns := range []bool{false, true} {
+		b := newBench(t, "a", 4)
+		b.typesView(b.Coordinator.view.ReadLayout())
+		r := b.increment()
+		_, fallbacks := b.preference(r.Key.Name())
+		b.believe(core.Dead, fallbacks[0])
+		r.Context, r.BeginBy = countAt(t, version.Siblings{}, "c", 5).Clock, b.now.Mono+150*ms
+		b.submit(r)
+		nothingStored().serve(b)
+		if returns {
+			b.believe(core.Alive, fallbacks[0])
+		}
+		b.pass(100 * ms) // the second read begins in time
+		for range 10 {
+			b.pass(60 * ms)
+			nothingStored().serve(b)
+		}
+		if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten {
+			t.Errorf("the member returns: %v; the result is %v and %v", returns, got.Code, got.Outcome)
+		}
+	}
+}
+
 // searchForForward forwards an increment to an owner while the only node with what its client has seen is down. It returns the
 // owner's answer, which must come before the sender's deadline.
 func searchForForward(t *testing.T, beginWithin time.Duration) core.Message {

@@ -145,7 +145,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	case r.Op == core.OpGet:
 		return then(read)
 	case r.IsLate(now):
-		return finishWith(core.NotExecuted(core.CodeTimeout))
+		return finishWith(r.lateResult())
 	case !owned && !r.standsIn:
 		return then(forward)
 	}

@@ -54,7 +54,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	r.countVotesAs(quorum.Write)
 	switch {
 	case r.IsLate(now):
-		return finishWith(core.NotExecuted(core.CodeTimeout))
+		return finishWith(r.lateResult())
 	case !r.mayFit():
 		return finishWith(core.NotExecuted(core.CodeStorageFull))
 	case r.lacksConfirmedOwners():
