@@ -76,15 +76,25 @@ func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	for i := range p.view.Peers {
 		at.members |= 1 << peerIndex(p.view.Peers[i].ID)
 	}
-	for i := 0; i < len(p.view.OtherDatacentres) && a.operation.isEach(); i++ { // a removed node is no peer, but an owner until its layout has ended
-		for _, l := range p.view.OtherDatacentres[i].Layouts.Live {
-			at.members |= bitsOf(l.Owners(at.partition))
-		}
+	if a.operation.isEach() {
+		// The request also waits for a datacentre that is removed before it ends.
+		at.members |= foreignOwners(a.view, at.partition) | foreignOwners(p.view, at.partition)
 	}
 	nodes := slices.Concat([]*process{p}, slices.Collect(c.membersIn(at.owners)), c.nodes)
 	at.working = c.trouble.working(nodes, a.began, func(d delay) bool { return d.machine == core.MachineCoordinator && d.partition == at.partition })
 	at.stopped = c.trouble.stoppedInOrder(at.owners|1<<p.index, at.working, a.began)
 	return at
+}
+
+// foreignOwners returns the owners of a partition in the other datacentres, as bits. A removed node is not a peer, but it is an owner
+// until its layout has ended.
+func foreignOwners(v *core.View, partition ring.Partition) (set uint32) {
+	for i := range v.OtherDatacentres {
+		for _, l := range v.OtherDatacentres[i].Layouts.Live {
+			set |= bitsOf(l.Owners(partition))
+		}
+	}
+	return set
 }
 
 func bitsOf(nodes []id.Node) (set uint32) {
