@@ -230,3 +230,37 @@ func retireTwoOwners(t *testing.T) string {
 	}
 	return ""
 }
+
+// needGuard lets a request at a node wait for a guard with at least this number.
+func (n *node) needGuard(number uint64) {
+	n.shards[0].Guarded.Needs = number
+	n.report(0)
+	n.world.run(10 * time.Second)
+}
+
+// TestGuardAfterLossExceedsLostGuards loses the only voter, while the spare has missed its latest guard, or all its guards. Versions begin
+// with the number of the guard, so fencing tokens would go back if the cluster counted on from what the spare knows.
+func TestGuardAfterLossExceedsLostGuards(t *testing.T) {
+	const lost = 20
+	for _, known := range []uint64{0, 1} {
+		w, n1 := formCluster(t)
+		spare := addJoiner(t, w, "spare", true)
+		w.run(2 * time.Second)
+		n1.needGuard(known)
+		spare.crash()
+		n1.needGuard(lost)
+		n1.crash()
+		if err := spare.begin(); err != nil {
+			t.Fatal(err)
+		}
+		n1.beginEmpty(t, spare)
+		for range 2 { // the voters, and then the guarded keys
+			w.run(time.Minute)
+			n1.request(core.Change{Kind: core.AcceptLoss, Force: true})
+		}
+		n1.needGuard(1)
+		if got := n1.machine.Status().Guard.NameOrZero().Number; got <= lost {
+			t.Errorf("the spare knows guard %d, and guard %d follows the loss; want more than %d", known, got, lost)
+		}
+	}
+}

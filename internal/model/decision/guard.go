@@ -15,6 +15,10 @@ import (
 // MaxGuardNumber is the highest number of a Guard. Ballots have 20 bits for it.
 const MaxGuardNumber = 1<<20 - 1
 
+// LossGap is by how much the number of a Guard grows when a loss is accepted. The lost disks may have had guards that no remaining
+// disk knows. Versions begin with the number, so fencing tokens would go back without the gap.
+const LossGap = 256
+
 // Guard says which disks vote on guarded keys (internal/machine/guarded/README.md). It follows the layouts, but is a decision,
 // so that each Guard has one successor. It is immutable.
 type Guard struct {

@@ -135,6 +135,10 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	if now.NameOrZero() != g.topology.Decisions.Guard.NameOrZero() {
 		number += takeoverGap
 	}
+	if now == nil && len(g.topology.Decisions.Line) > 0 {
+		// The lost voters may have used guarded keys.
+		number += decision.LossGap
+	}
 	urgent := needed > now.NameOrZero().Number
 	if number = max(number, needed); number > decision.MaxGuardNumber {
 		return nil

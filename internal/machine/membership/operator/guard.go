@@ -25,12 +25,12 @@ func (a *applier) acceptGuardedLoss() {
 	case !a.change.Force:
 		a.refuse("%d partitions have lost too many disks: their guarded keys may get older values back or be missing, so a lock "+
 			"may get a second holder; stop the programs that hold locks, and use --force", lost)
-	case !g.IsChanging() || !g.Live[0].Equal(a.st.Guard.Live[0]) || g.Name.Number == decision.MaxGuardNumber:
+	case !g.IsChanging() || !g.Live[0].Equal(a.st.Guard.Live[0]) || g.Name.Number+decision.LossGap >= decision.MaxGuardNumber:
 		a.refuse("the next owners of the guarded keys are not decided yet; try again in a moment")
 	case g.Forced:
 		a.note("the loss has already been accepted; the new owners are copying what is left")
 	default:
-		a.state.Guard = decision.NewGuard(g.Name.Number+1, true, g.Live...)
+		a.state.Guard = decision.NewGuard(g.Name.Number+decision.LossGap, true, g.Live...)
 		a.note("the guarded keys of %d partitions continue with the remaining data; versions keep increasing", lost)
 	}
 }
