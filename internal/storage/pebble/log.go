@@ -21,6 +21,9 @@ const (
 	// replays up to two segments.
 	segmentCacheShare = 8
 	maxSegmentBytes   = 32 << 20
+	// Its memory is reserved in the cache, like that of a memtable, but only up to 1/reservedCacheShare. A small cache would otherwise
+	// keep no blocks, and each get would read the filters and indexes again.
+	reservedCacheShare = 4
 	// maxContinuedBytes limits its further space for large keys, so that four segments fit below the default of room-full-bytes.
 	maxContinuedBytes = 256 << 20
 	// With that space it takes at most 1/segmentDiskShare of the disk, unless that is less than minSegmentBytes. A start may need the space of four
@@ -66,7 +69,7 @@ func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache)
 		Disk: e.disk, Folder: o.Folder, Marks: e.marks, First: first, WriteBack: e.writeBack,
 		SegmentBytes: size, ContinuedBytes: o.continuedBytes(), Pieces: o.workers(),
 		Prepare: func() error {
-			e.releaseCache = cache.Reserve(size) // as pebble does for a memtable
+			e.releaseCache = cache.Reserve(int(min(int64(size), o.CacheBytes/reservedCacheShare)))
 			e.ingester.pacer.noteLevel0(e.db.Metrics().Levels[0].Sublevels)
 			return cmp.Or(e.endDirectCommits(), o.MarkLogged())
 		},
