@@ -224,6 +224,9 @@ func (h *Handoff) Ingested(now core.Now, out *core.Out) {
 // Stored is called when a key of p was stored here. If this node does not own p, it will push the key.
 func (h *Handoff) Stored(p ring.Partition) { h.pusher.stored(p) }
 
+// Hinted is called when the hint in a peer's message was stored here.
+func (h *Handoff) Hinted(now core.Now, e *core.Envelope) { h.sweeper.route.noteSender(now, e) }
+
 // HasUnowned reports whether a partition has keys that this node must still give to their owners.
 func (h *Handoff) HasUnowned(p ring.Partition) bool { return slices.Contains(h.pusher.partitions, p) }
 

@@ -17,11 +17,18 @@ import (
 // others can reach.
 const maxHintPause = 10 * time.Second
 
+// layoutWait is how long hints wait for the layout of their sender. It is limited, because that layout can be lost with its disks.
+const layoutWait = time.Minute
+
 // router decides which nodes get a hint, and which hints must wait.
 type router struct {
 	*shard
 	pauses  map[id.Node]pause // of nodes that do not take their hints; never iterated
 	retryAt time.Duration     // when the hints that the current sweep has skipped can be sent
+
+	// awaited is the newest stamp with which a hint has arrived ahead of the view. It counts until awaitedUntil.
+	awaited      core.Stamp
+	awaitedUntil time.Duration
 }
 
 // pause is the time in which no hints are sent to a node.
@@ -109,8 +116,29 @@ func (r *router) receivers(p ring.Partition, owner id.Node) (peers []id.Node, to
 // canReceive reports whether all receivers of an owner's hints are alive and not paused. If
 // only a pause prevents the delivery, a sweep begins at its end.
 func (r *router) canReceive(now core.Now, p ring.Partition, owner id.Node) bool {
+	if r.awaitsLayout(now) && !r.view.Layouts.Owns(owner, p) && r.view.FindDatacentreOwner(owner) == nil {
+		// The node may be a new owner instead of a former one. If the owners of this view took its hint, it would miss the write.
+		r.retryBy(now.Mono + retryPause)
+		return false
+	}
 	peers, _ := r.receivers(p, owner)
 	return !slices.ContainsFunc(peers, func(n id.Node) bool { return !r.canCallNow(now, n) })
+}
+
+// noteSender notes the stamp with which a hint has arrived.
+func (r *router) noteSender(now core.Now, e *core.Envelope) {
+	if r.view.IsForeign(e.From) || !r.view.Stamp().Older(e.Stamp) {
+		return
+	}
+	if !r.awaitsLayout(now) || r.awaited.Older(e.Stamp) {
+		r.awaited = e.Stamp
+	}
+	r.awaitedUntil = now.Mono + layoutWait
+}
+
+// awaitsLayout reports whether the sender of a recent hint had a newer layout than this node has.
+func (r *router) awaitsLayout(now core.Now) bool {
+	return now.Mono < r.awaitedUntil && r.view.Stamp().Layout.Compare(r.awaited.Layout) < 0
 }
 
 // request returns the message that gives a set to an owner, or to another node that keeps it for the owner.

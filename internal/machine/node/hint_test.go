@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +48,39 @@ func TestHintIsAcknowledgedWhenDurable(t *testing.T) {
 	sent, _ = s.ask("k", &core.Read{Key: newKey("k")})
 	if len(sent) != 1 || !sent[0].Msg.(*core.ReadReply).Set.IsEmpty() {
 		t.Errorf("a read of the node's own replica is answered with %+v; want an empty set", sent)
+	}
+}
+
+// A hint can name an owner of a layout that the fallback does not have yet. The owners of the older layout get it only if the newer
+// one never arrives.
+func TestHintWaitsForTheLayoutOfItsSender(t *testing.T) {
+	for arrives, want := range map[bool]string{true: "d", false: "abc"} {
+		s := newFallback(t, 1<<20)
+		receiversAfter := func(d time.Duration) string {
+			s.now.Mono += d
+			s.Tick(s.now, &s.out)
+			var to []string
+			for _, e := range slices.Concat(s.out.Sends, s.out.SendsHeld) {
+				if _, ok := e.Msg.(*core.Apply); ok {
+					to = append(to, string(e.To))
+				}
+			}
+			slices.Sort(to)
+			return strings.Join(to, "")
+		}
+		e := s.request("a", []byte("k"), &core.Hint{Key: newKey("k"), Set: someSet("v"), Owner: "d"})
+		e.Stamp.Layout.Number++
+		s.Deliver(s.now, e, &s.out)
+		s.commit()
+		if got := receiversAfter(5 * time.Second); got != "" {
+			t.Fatalf("the hint for d goes to %q", got)
+		}
+		if arrives {
+			s.SetView(s.now, stableView("f", newLayout(t, "a", "b", "d")), &s.out)
+		}
+		if got := receiversAfter(time.Minute); got != want {
+			t.Errorf("the layout arrives: %v; the hint goes to %q, want %q", arrives, got, want)
+		}
 	}
 }
 
