@@ -62,6 +62,10 @@ func (m *Machine) mayServe() bool {
 		// acknowledged writes on a disk that it must set aside.
 		return false
 	}
+	if m.disk.AwaitsChecks() {
+		// The view would call running members dead, so strict requests would fail, and other reads would miss their keys.
+		return false
+	}
 	t := m.topology
 	hasDurableLayout := len(t.Published.Live) > 0 && m.roster.IsPublished()
 	return hasDurableLayout && !t.Forming() && !t.LacksDatacentre()
@@ -158,6 +162,8 @@ func (m *Machine) waitReason() string {
 		return m.joiner.DescribeForming()
 	case m.roster.DurableCluster != 0 && !m.disk.Serving:
 		return m.disk.DescribeUnconfirmed()
+	case m.roster.DurableCluster != 0 && m.disk.AwaitsChecks():
+		return "the other members to check its new disk"
 	case m.roster.DurableCluster != 0 && m.topology.LacksDatacentre():
 		return "the layouts of the other datacentres"
 	case m.roster.DurableCluster != 0 && len(m.topology.Published.Live) > 0:

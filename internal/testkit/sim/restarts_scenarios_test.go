@@ -23,6 +23,7 @@ func restartScenarios() []coretest.Scenario {
 		{Name: "removed-voter", Bug: "ignore-older-removal", Run: removedVoter},
 		{Name: "inherited-source", Bug: "forget-sources", Run: inheritedSource},
 		{Name: "source-removed-later", Bug: "set-aside-known-disk", Run: sourceRemovedLater},
+		{Name: "first-view", Bug: "serve-before-checks", Run: firstViewOfProvisionalDisk},
 		{Name: "last-copy-at-next-owner", Bug: "salvage-old-owners", Run: playCase("n-raised-without-member/long-outage/n4=empty,n1=empty,n2=empty,n3=intact")},
 		{Name: "overlapping-restart", Bug: "memory-waits", Run: playCase("formed-3/memory/n1=stop,n2=stop,n1=empty,n3=stop,n2=empty,n3=empty")},
 		{Name: "silent-seed", Bug: "recover-without-seeds", Run: waitsForOperator(func(o *node.Options) { o.Seeds = append(o.Seeds, "n9:7171") })},
@@ -133,6 +134,25 @@ func sourceRemovedLater(*testing.T) string {
 	r.takeSteps(startEmpty, 2)
 	if r.w.report.Stats.LostDisks.SetAside > 0 {
 		return "a disk was set aside"
+	}
+	return r.finish()
+}
+
+// firstViewOfProvisionalDisk: nobody can vouch for the second of two new disks. Its node must reach both peers as soon as it serves.
+func firstViewOfProvisionalDisk(*testing.T) string {
+	r := findCase("formed-3/short-outage").prepare(nil)
+	r.takeSteps(startIntact, 2)
+	r.takeSteps(startEmpty, 0)
+	r.takeStep(restartStep{1, startEmpty})
+	p := r.w.nodes[1]
+	for end := r.w.now + time.Minute; p.view == nil && r.w.now < end; {
+		r.run(50 * time.Microsecond)
+	}
+	switch {
+	case p.view == nil || !p.view.Provisional:
+		return "the new disk does not serve, or is not provisional"
+	case len(p.view.Untrusted) > 0:
+		return "the new disk serves without a running peer"
 	}
 	return r.finish()
 }

@@ -179,6 +179,7 @@ func (d *Disk) StartEmpty(remembers uint64) {
 func (d *Disk) Advance(now core.Now, guarded bool) {
 	d.guarded = guarded
 	d.verify(now)
+	d.advanceChecks(now)
 	d.advanceVotes(now)
 	if !d.Serving && d.roster.Duplicate == nil && now.Mono >= d.serveAt {
 		d.Serving, d.due, d.lastConfirmation = true, now.Mono, now.Mono
@@ -191,6 +192,9 @@ func (d *Disk) Next() time.Duration {
 	next := min(d.nextStamp(), d.nextVoted())
 	if !d.Serving && d.roster.Duplicate == nil {
 		next = min(next, d.serveAt)
+	}
+	if d.AwaitsChecks() {
+		next = min(next, d.checksEnd)
 	}
 	if (d.needsAnswers() || d.guarded && !d.MayVote) && d.roster.CanSend() {
 		next = min(next, d.askAt)

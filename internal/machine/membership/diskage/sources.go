@@ -26,6 +26,8 @@ type sources struct {
 
 	// checkedBy has the instance with which each member has answered this provisional disk, and so has checked its sources.
 	checkedBy map[id.Node]uint64
+	// checksEnd is when a disk that has just joined is served without the checks of all members; 0: it does not wait.
+	checksEnd time.Duration
 	// established has the time of the latest message of each peer's disk that is not provisional.
 	established map[decision.Disk]time.Duration
 }
@@ -48,6 +50,17 @@ func (d *Disk) setSources(instances []uint64) {
 func (d *Disk) JoinThrough(now core.Now, seed *core.Member, state *core.GossipState) {
 	d.setSources([]uint64{d.roster.Self.Instance})
 	d.HandleSources(now, seed, true, state)
+	d.checksEnd = now.Mono + confirmTimeout
+}
+
+// AwaitsChecks reports whether a disk that has just joined still waits for the members to check its sources.
+func (d *Disk) AwaitsChecks() bool { return d.checksEnd != 0 }
+
+// advanceChecks ends that wait.
+func (d *Disk) advanceChecks(now core.Now) {
+	if now.Mono >= d.checksEnd || !d.hasUncheckedPeers() {
+		d.checksEnd = 0
+	}
 }
 
 // HandleSources handles a member's message, whose decisions this node has checked and learnt. answers says that it is the reply to

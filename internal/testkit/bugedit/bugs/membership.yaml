@@ -149,6 +149,12 @@
     - in: machine/membership/diskage.Disk.JoinThrough
       start: return
 
+- name: serve-before-checks
+  mistake: A provisional disk is served before the running members could check its sources.
+  edits:
+    - in: machine/membership/diskage.Disk.AwaitsChecks
+      start: return false
+
 - name: forget-sources
   mistake: A provisional disk does not store its sources.
   edits:
