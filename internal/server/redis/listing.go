@@ -133,11 +133,8 @@ func scan(c *call, args [][]byte) {
 func (l *listing) scan(begin uint64, count int) {
 	q := rules.KeysQuery{Limit: count + 1}
 	if q.After = l.call.session.server.bookmarks.find(l.call.database, begin); q.After.IsZero() && begin > 0 {
-		q.Limit = 0 // the partition is read again
-		st := l.call.session.server.Backend.Status()
-		if layout := st.Layouts.Reading(); layout != nil {
-			q.Partition = layout.At(ring.Position(begin) << cursorShift)
-		}
+		q.After = keyBefore(begin)
+		q.Limit = max(q.Limit, defaultCount) // the keys from there to the cursor are read again
 	}
 	var found [][]byte
 	next := uint64(0)
@@ -197,6 +194,18 @@ func (l *listing) hasType(key []byte) bool {
 	return syntax.TypeName(typ) == l.ofType
 }
 
+// keyBefore invents a key shortly before a cursor, in about a millisecond. It returns the zero key near the beginning of the ring.
+func keyBefore(cursor uint64) core.Key {
+	const distance = 1 << 49
+	at := ring.Position(cursor) << cursorShift
+	if at >= distance {
+		if key := rules.InventKey(at-distance, at); key != nil {
+			return core.NewKey(key)
+		}
+	}
+	return core.Key{}
+}
+
 func cursorOf(key []byte) uint64 { return uint64(ring.Hash(key) >> cursorShift) }
 
 // cut returns the first count keys, and the cursor of the others. The cursor is 0 if there are no others. Keys with equal
@@ -218,8 +227,8 @@ func before(keys [][]byte, cursor uint64) [][]byte {
 	return keys[:n]
 }
 
-// bookmarks has a key before each of the latest cursors, so that their partitions need not be read again from the
-// beginning. It is safe for concurrent use.
+// bookmarks has a key before each of the latest cursors, so that no key is read twice.
+// It is safe for concurrent use.
 type bookmarks [1024]atomic.Pointer[bookmark]
 
 type bookmark struct {

@@ -29,6 +29,11 @@ const (
 	maxAhead = 32
 	// maxAheadValues is this limit for a list with values, of which each partition can fill a page.
 	maxAheadValues = 8
+	// maxAheadGuardedKeys limits the guarded keys that these partitions probably have.
+	maxAheadGuardedKeys = 1024
+
+	// fewKeys is the number of keys per request below which the further requests for a partition have no limit.
+	fewKeys = core.MaxListKeys / 2
 
 	// inventTries limits the hashes of InventKey, to some tens of milliseconds.
 	inventTries = 1 << 22
@@ -45,11 +50,10 @@ type KeysQuery struct {
 	Limit  int    // most keys of the page; 0: the node's limit, which also applies to higher ones
 	Cursor string // of the previous page; empty: the first page
 	Values bool   // the page has the contents of its keys
-	// After is a key behind which the first page begins, and Partition is where it begins without one.
-	After     core.Key
-	Partition ring.Partition
-	Options   core.Options
-	Timeout   time.Duration
+	// After is a key behind which the first page begins.
+	After   core.Key
+	Options core.Options
+	Timeout time.Duration
 	// Private keeps unlisted keys out of the cursor, because the client may not see them. Then a page can
 	// take up to its timeout.
 	Private bool
@@ -110,11 +114,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	if err != nil {
 		return KeysPage{}, core.Result{}, err
 	}
-	switch {
-	case q.Cursor != "":
-	case q.After.IsZero():
-		at.partition = q.Partition
-	default:
+	if q.Cursor == "" && !q.After.IsZero() {
 		at = place{l.At(q.After.Position()), mark{after: q.After, database: q.Database}}
 	}
 	q.Private = q.Private && !q.Collections // nodes skip the collections without the prefix
@@ -202,11 +202,16 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 	var (
 		out   KeysPage
 		ahead []<-chan stretch // of the next partitions
-		all   = w.room
+		all   = w.room         // before the whole partitions
+		whole int              // partitions that were read from their beginning
 		at    = from
 	)
 	for read := 0; int(at.partition) < w.layout.Partitions(); read++ {
-		for n := w.ahead(all, read); len(ahead) < n && int(at.partition)+len(ahead) < w.layout.Partitions(); {
+		n := 1
+		if read > 0 {
+			n = w.ahead(all, whole)
+		}
+		for len(ahead) < n && int(at.partition)+len(ahead) < w.layout.Partitions() {
 			one := at
 			if len(ahead) > 0 {
 				one = place{partition: at.partition + ring.Partition(len(ahead))}
@@ -228,6 +233,11 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 			out.Cursor = at.cursor(w.layout, w.query)
 			break
 		}
+		if at.after.IsZero() {
+			whole++
+		} else {
+			all = w.room // the rest of a partition may be empty, although each whole one would fill the page
+		}
 		at = place{partition: at.partition + 1}
 	}
 	return out, core.Result{Code: core.CodeOK}
@@ -236,11 +246,11 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 // ahead returns how many partitions to read at the same time: as many as probably fit into the page. It is 0
 // when the page ends.
 func (w *walk) ahead(all room, read int) int {
+	if w.room.isFull() || time.Now().After(w.until) {
+		return 0
+	}
 	if read == 0 {
 		return 1 // nothing is known yet
-	}
-	if time.Now().After(w.until) {
-		return 0
 	}
 	n := maxAhead
 	if w.query.Values {
@@ -248,6 +258,10 @@ func (w *walk) ahead(all room, read int) int {
 	}
 	if keys := all.keys - w.room.keys; keys > 0 {
 		n = min(n, w.room.keys*read/keys)
+		if w.query.Database != 0 {
+			// These lists wait for no background slot, so other clients would wait behind all of them.
+			n = min(n, max(2, maxAheadGuardedKeys*read/keys))
+		}
 	}
 	if bytes := all.bytes - w.room.bytes; bytes > 0 {
 		n = min(n, w.room.bytes*read/bytes)
@@ -291,13 +305,15 @@ func (w *walk) begin(ctx context.Context, at place) <-chan stretch {
 func (w *walk) read(ctx context.Context, at place, left room) stretch {
 	s := stretch{mark: at.mark}
 	first, last := w.layout.Range(at.partition)
-	for {
+	for requests := 0; ; requests++ {
 		q := &core.Request{
 			Op: w.query.Op(), Range: &core.Range{First: first, Last: last},
 			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
 		}
-		if !s.equal(at.mark) { // the keys so far were deleted ones or rows, and thousands may follow
+		if requests > 0 && len(s.Keys) < requests*fewKeys { // most keys so far were deleted ones or rows, and thousands may follow
 			q.List.Limit = core.Limit{}
+		} else if requests > 0 {
+			q.List.Limit.Keys *= 2 // a few deleted keys should not cost another request
 		}
 		had := len(s.Keys)
 		switch {

@@ -26,6 +26,7 @@ type lister struct {
 	items  []core.Item // in the order of the store
 	fails  int         // the number of the request that fails; 0: none
 	asked  int         // requests so far
+	read   int         // keys so far
 	widest int         // most keys that a page has
 }
 
@@ -82,6 +83,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 		}
 		page.Through = it.Key
 		left--
+		b.read++
 	}
 	return core.Result{Code: core.CodeOK, Page: page}
 }
@@ -109,6 +111,19 @@ func (b *lister) all(t *testing.T, prefix string, limit func() int) (keys []stri
 			slices.Sort(keys)
 			return keys, pages
 		}
+	}
+}
+
+// A page that begins at the end of a partition must not conclude that partitions are nearly empty, and read many at once.
+func TestAPageReadsLittleMoreThanItReturns(t *testing.T) {
+	const partitions, limit = 64, 100
+	b := newLister(t, partitions, someKeys(2*limit*partitions)...)
+	b.widest = 1 << 30
+	_, end := b.status.Layouts.Reading().Range(0)
+	second := slices.IndexFunc(b.items, func(it core.Item) bool { return it.Key.Position() > end })
+	page, _, err := ListKeys(t.Context(), b, KeysQuery{After: b.items[second-1].Key, Limit: limit, Timeout: time.Minute})
+	if err != nil || b.read > 2*limit {
+		t.Errorf("%d keys were read for a page of %d: %v", b.read, len(page.Keys), err)
 	}
 }
 
