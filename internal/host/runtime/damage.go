@@ -68,7 +68,13 @@ func (d *damage) connect(l *loop) {
 
 // report makes the loop's machine take the keys found so far.
 func (d *damage) report(l *loop) {
-	l.do(func(now core.Now, out *core.Out) { l.machine.Damaged(now, d.take(), out) })
+	l.do(func(now core.Now, out *core.Out) {
+		found := d.take()
+		if l.store != nil {
+			l.store.pages.damages.Add(1)
+		}
+		l.machine.Damaged(now, found, out)
+	})
 }
 
 // take returns the keys and forgets them. The next key that is found causes a new report.

@@ -1,11 +1,13 @@
 package runtime
 
 import (
+	"math"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -84,6 +86,58 @@ func TestSlowDiskOutlastsCacheHits(t *testing.T) {
 		}
 		if speed.isSlow() != want {
 			t.Errorf("after %d slow reads and 200 fast ones, slow is %v", coldReads, !want)
+		}
+	}
+}
+
+// twoKeys is an engine whose scans find the keys a and b.
+type twoKeys struct {
+	Engine
+	value string
+}
+
+func (e *twoKeys) Scan(_, _ []byte, _ core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+	if !f([]byte("a"), []byte(e.value)) {
+		return []byte("b"), nil
+	}
+	f([]byte("b"), []byte(e.value))
+	return nil, nil
+}
+
+func TestPrefetchedPages(t *testing.T) {
+	const durable, middle = 3, 1 << 63
+	from, to := core.DataRange(middle, math.MaxUint64)
+	limit := core.Limit{Keys: 9, Bytes: 99}
+	write := func(batch uint64, at ring.Position) func(*shardStore) {
+		key, _ := core.DataRange(at, at)
+		return func(s *shardStore) { s.committing(batch, []core.Write{{Key: append(key, 'k')}}) }
+	}
+	for name, test := range map[string]struct {
+		meanwhile func(*shardStore)
+		want      string
+	}{
+		"written before":       {write(durable, middle), "old"},
+		"written elsewhere":    {write(durable+1, middle-1), "old"},
+		"written at the start": {write(durable+1, middle), "new"},
+		"written at the end":   {write(durable+1, math.MaxUint64), "new"},
+		"damaged":              {func(s *shardStore) { s.pages.damages.Add(1) }, "new"},
+		"pushed out":           {func(s *shardStore) { s.pages.put(&page{bytes: maxPageBytes}) }, "new"},
+	} {
+		engine := &twoKeys{value: "old"}
+		s := &shardStore{prefetcher: newPrefetcher(engine)}
+		s.durable.Store(durable)
+		s.fetch(core.PrefetchScan(from, to, limit), false)
+		engine.value = "new"
+		test.meanwhile(s)
+		for _, want := range []string{test.want, "new"} { // each page is used once
+			var got string
+			next, err := s.Scan(from, to, limit, func(_, value []byte) bool {
+				got += string(value)
+				return false
+			})
+			if got != want || string(next) != "b" || err != nil {
+				t.Errorf("%s: the scan finds %q and continues at %q, %v; want %q and b", name, got, next, err, want)
+			}
 		}
 	}
 }

@@ -32,7 +32,7 @@ type clientReader struct{ store *shardStore }
 func (r clientReader) Get(key []byte) ([]byte, error) { return r.store.keep(key, &r.store.clientReads) }
 
 func (r clientReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
-	return r.store.scan(from, to, limit, f)
+	return r.store.keepPage(from, to, limit, f)
 }
 
 // GetAll estimates from the first value how many keys are needed, and reads them in the order of the store, because rows are
@@ -71,7 +71,7 @@ func (r backgroundReader) Get(key []byte) ([]byte, error) {
 func (r backgroundReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	r.store.turns.begin()
 	defer r.store.turns.end()
-	return r.store.scan(from, to, limit, f)
+	return r.store.keepPage(from, to, limit, f)
 }
 
 func (r backgroundReader) GetAll(keys [][]byte, maxBytes int) {

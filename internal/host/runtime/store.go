@@ -27,12 +27,13 @@ const (
 	recordOverhead = 128
 )
 
-// shardStore is the store of a shard's machine. It returns prefetched records, and measures all
+// shardStore is the store of a shard's machine. It returns prefetched records and pages, and measures all
 // other reads, so that the prefetcher notices when they become slow.
 type shardStore struct {
 	*prefetcher
 	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
 	records records
+	pages   pages
 	// written has the latest batch that wrote a key of each slot. Only the shard's loop uses it.
 	written [writeSlots]uint64
 }
@@ -94,10 +95,14 @@ func (s *shardStore) Get(key []byte) ([]byte, error) {
 func (s *shardStore) committing(batch uint64, writes []core.Write) {
 	for i := range writes {
 		s.written[slotOf(writes[i].Key)] = batch
+		s.pages.noteWrite(batch, writes[i].Key)
 	}
 }
 
 // Scan implements core.Store.
 func (s *shardStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+	if p := s.pages.take(from, to, limit); p != nil && s.pages.isCurrent(p) {
+		return p.replay(f), nil
+	}
 	return s.scan(from, to, limit, f)
 }

@@ -81,6 +81,15 @@ func IsHintKey(storeKey []byte) bool { return len(storeKey) > 0 && storeKey[0] =
 // IsDataKey reports whether a store key is that of a key's siblings.
 func IsDataKey(storeKey []byte) bool { return len(storeKey) > 0 && storeKey[0] == prefixData }
 
+// PositionOf returns the position in the store key of an ordinary or guarded key, or in the bound of a range of them. ok is false
+// for all other store keys.
+func PositionOf(storeKey []byte) (at ring.Position, ok bool) {
+	if len(storeKey) < 1+8 || storeKey[0] != prefixData && storeKey[0] != prefixGuarded {
+		return 0, false
+	}
+	return DataPosition(storeKey), true
+}
+
 // HintRange returns the range [from, to) of the hint keys from position first to last, both
 // included.
 func HintRange(first, last ring.Position) (from, to []byte) {
