@@ -14,8 +14,8 @@ import (
 const longAgo time.Duration = 1
 
 // contact is what a shard knows of a peer from its answers. It pings a peer that has not answered in time, or whose clock
-// it needs. The answer to a ping waits for no disk, so a peer that misses it is cut off or stands still. The shard
-// learns this seconds before the failure detector does.
+// it needs. The answer to a ping waits for no disk, so a peer that answers nothing meanwhile is cut off or stands still.
+// The shard learns this seconds before the failure detector does.
 type contact struct {
 	ticket // of the ping
 	m      *Machine
@@ -23,6 +23,7 @@ type contact struct {
 	key    core.GuardedKey // for pings
 
 	silent  bool          // it has missed a ping, and has not answered since
+	heard   bool          // it has answered something since the latest ping was sent
 	avoided time.Duration // Mono until which requests ask other nodes first
 
 	start   uint64 // of the process whose clock was read
@@ -69,6 +70,7 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 		return
 	}
 	c.key = key
+	c.heard = false
 	m.start(c)
 	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: longAgo}, out)
 	m.wakeAt(&c.ticket, now.Mono+m.config.PeerTimeout+2*peer.Trip)
@@ -77,6 +79,7 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 // hear handles any answer of the peer.
 func (c *contact) hear(now core.Now, e *core.Envelope) {
 	c.silent = false
+	c.heard = true
 	a, ok := e.Msg.(*core.Proposed)
 	if !ok {
 		return
@@ -130,11 +133,19 @@ func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
 func (c *contact) wake(now core.Now, out *core.Out) {
 	m, waiting := c.m, c.endPing()
 	peer, member := m.view.Peer(c.node)
-	if c.silent = member && peer.Status != core.Dead; c.silent {
+	running := member && peer.Status != core.Dead
+	// Under overload the answer to a ping waits behind others. If the peer counted as silent then, requests would fail for
+	// lack of a majority, although all owners work.
+	onlyLate := running && c.heard
+	c.silent = running && !onlyLate
+	if running {
 		c.ping(now, c.key, out)
 	}
 	for _, r := range waiting {
 		r.askNext(now, out)
+	}
+	if onlyLate {
+		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.rounds)) {
 		if r := m.rounds[key]; r.step != pausing && r.find(c.node) != nil && r.find(c.node).answer == awaited {

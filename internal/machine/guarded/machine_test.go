@@ -70,6 +70,23 @@ func TestSilentOwnerCostsOnePause(t *testing.T) {
 	}
 }
 
+// An overloaded node gets all answers late, including those to its pings. As long as answers arrive, its peers are not silent.
+func TestLateAnswersKeepTheMajority(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("abc", value("x"))
+	first := c.guard.Live[0].Owners(c.guard.At(core.NewKey(c.key).Position()))[0].Node
+	y := c.write(first, core.GuardedWrite{Value: value("y")})
+	c.run(string(first), peerTimeout*3/2)
+	c.Deliver(func(e *core.Envelope) bool {
+		_, isPing := e.Msg.(*core.Propose)
+		return !isPing && without[*core.Accept]("abc")(e)
+	})
+	c.run(string(first), peerTimeout)
+	if c.run("abc", time.Second); !y.won() {
+		t.Errorf("the write has ended with %v", y.Code)
+	}
+}
+
 // A stopping owner finishes the proposal that it has begun, and sends the next one on to another owner without a pause.
 func TestStoppingOwnerAnswersEachProposal(t *testing.T) {
 	c := newCluster(t, "abc")
