@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -245,6 +246,7 @@ func (m *Machine) queueScan(now core.Now, e *core.Envelope, q *core.Scan, out *c
 func (m *Machine) answerScans(now core.Now, n uint64, out *core.Out) {
 	done := 0
 	for ; done < len(m.scans) && m.scans[done].batch <= n; done++ {
+		m.pool.NoteStep(admission.Urgent) // as for a scan that is answered at once
 		m.scan(now, m.scans[done].request, out)
 	}
 	m.scans = slices.Delete(m.scans, 0, done)

@@ -15,12 +15,14 @@ const duePause = 30 * time.Second
 // partitions that this node does not own any more.
 type dueSweeper struct {
 	sweep
-	cursor []byte // the entry at which the present partition continues; nil: at its first one
+	cursor []byte        // the entry at which the present partition continues; nil: at its first one
+	rested time.Duration // the part of duePause that this pass has spent between its steps
 }
 
 // restart plans a pass that starts at the first partition at a time.
 func (s *dueSweeper) restart(at time.Duration) {
 	s.position, s.cursor, s.next = position{partition: ring.Partition(s.m.config.Shard)}, nil, at
+	s.rested = 0
 }
 
 func (s *dueSweeper) isAtEnd() bool { return int(s.partition) >= s.m.view.Guard.Partitions() }
@@ -47,8 +49,14 @@ func (s *dueSweeper) tick(now core.Now, out *core.Out) {
 		}
 	}
 	s.endStep(now, read)
-	if s.isAtEnd() {
-		s.restart(now.Mono + duePause)
+	switch {
+	case s.isAtEnd():
+		s.restart(now.Mono + duePause - s.rested)
+	case read == 0 && partitions == 1:
+		// Even a partition without due entries costs several disk reads. Clients would notice a thousand of them in a row.
+		rest := min(duePause/time.Duration(s.partitions()), duePause-s.rested)
+		s.rested += rest
+		s.next = now.Mono + rest
 	}
 }
 

@@ -132,7 +132,7 @@ func (s *sweeper) prefetch() core.Prefetch {
 }
 
 // partitions returns the number of this shard's partitions.
-func (s *sweeper) partitions() int {
+func (s *sweep) partitions() int {
 	c := &s.m.config
 	return (s.m.view.Guard.Partitions() - c.Shard + c.Shards - 1) / c.Shards
 }
