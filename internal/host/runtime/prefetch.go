@@ -37,7 +37,10 @@ type prefetcher struct {
 }
 
 func newPrefetcher(e Engine) *prefetcher {
-	return &prefetcher{engine: e, clients: workers{limit: maxPrefetches}, background: workers{limit: maxPrefetches}}
+	p := &prefetcher{engine: e, clients: workers{limit: maxPrefetches}, background: workers{limit: maxPrefetches}}
+	// The first steps load hundreds of hash trees with empty caches. If these reads are fast, they soon correct the estimate.
+	p.backgroundReads.cold.Store(2 * coldPerMillion)
+	return p
 }
 
 func (p *prefetcher) workersFor(forClient bool) *workers {

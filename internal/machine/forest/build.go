@@ -2,6 +2,7 @@ package forest
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -149,6 +150,9 @@ func (f *Forest) Scrub(p ring.Partition) {
 	}
 }
 
+// maxPrefetchedJournal limits the bytes of the journal that are prefetched. Further ones might push the first out of the caches.
+const maxPrefetchedJournal = 4 << 20
+
 // Prefetch returns what the next call of Build needs.
 func (f *Forest) Prefetch(limit core.Limit) core.Prefetch {
 	var saved [][]byte
@@ -167,5 +171,10 @@ func (f *Forest) Prefetch(limit core.Limit) core.Prefetch {
 			ranges = append(ranges, core.KeyRange{From: from, To: to})
 		}
 	}
-	return core.PrefetchKeys(saved...).Then(core.PrefetchRanges(ranges, limit))
+	var journal core.Prefetch
+	if len(saved) > 0 && f.nextLoad == 0 && f.previous == nil {
+		from, to := f.config.Kind.JournalRange(f.config.Shards, f.config.Shard)
+		journal = core.PrefetchScan(from, to, core.Limit{Keys: math.MaxInt32, Bytes: maxPrefetchedJournal})
+	}
+	return journal.Then(core.PrefetchKeys(saved...)).Then(core.PrefetchRanges(ranges, limit))
 }
