@@ -22,6 +22,19 @@ func (r *request) countVotesAs(kind quorum.Kind) {
 	if r.Op == core.OpList || r.readsRows() || o.R != 0 || o.W != 0 || o.Quorum == core.QuorumStrict || o.Quorum == core.QuorumEach {
 		r.rule.Least = 0
 	}
+	if r.rule.Least > 0 && r.avoidsOwner() {
+		// The owner serves other clients. This node may have a new disk, and would answer that all keys are missing.
+		r.rule.Least = 0
+	}
+}
+
+// avoidsOwner reports whether an owner is running, but this node exchanges no data with it.
+func (r *request) avoidsOwner() bool {
+	v := r.c.view
+	return slices.ContainsFunc(v.Untrusted, func(n id.Node) bool {
+		peer, _ := v.Peer(n)
+		return peer.Avoided && v.ReadLayout().Owns(n, r.partition)
+	})
 }
 
 // quorum returns where the votes stand. All requests share its memory, so it is valid until the next call.

@@ -82,6 +82,7 @@ func (m *Machine) peerView(p *roster.Peer) core.Peer {
 		v.Acceptor = p.Record.Acceptor().Instance
 	}
 	if !m.disk.Trusts(v.ID) {
+		v.Avoided = v.Answered && v.Status != core.Dead
 		v.Addr, v.Status = "", core.Dead
 	}
 	if p.Record.Addr == m.roster.Self.Addr || p.Health.Older {

@@ -327,6 +327,7 @@ type Peer struct {
 	SameZone bool          // it has the datacentre and the zone of this node
 	Filling  bool          // see Fill.IsFilling
 	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones
+	Avoided  bool          // it is running, but its Status is Dead because it is among View.Untrusted
 	P95      time.Duration // response times of recent requests; 0: not known
 	P99      time.Duration
 	Trip     time.Duration // round trip of the network; 0: not known, or short

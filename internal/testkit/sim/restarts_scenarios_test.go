@@ -24,6 +24,7 @@ func restartScenarios() []coretest.Scenario {
 		{Name: "inherited-source", Bug: "forget-sources", Run: inheritedSource},
 		{Name: "source-removed-later", Bug: "set-aside-known-disk", Run: sourceRemovedLater},
 		{Name: "first-view", Bug: "serve-before-checks", Run: firstViewOfProvisionalDisk},
+		{Name: "unverified-owners", Bug: "reduce-despite-owners", Run: unverifiedOwners},
 		{Name: "last-copy-at-next-owner", Bug: "salvage-old-owners", Run: playCase("n-raised-without-member/long-outage/n4=empty,n1=empty,n2=empty,n3=intact")},
 		{Name: "overlapping-restart", Bug: "memory-waits", Run: playCase("formed-3/memory/n1=stop,n2=stop,n1=empty,n3=stop,n2=empty,n3=empty")},
 		{Name: "silent-seed", Bug: "recover-without-seeds", Run: waitsForOperator(func(o *node.Options) { o.Seeds = append(o.Seeds, "n9:7171") })},
@@ -154,6 +155,32 @@ func firstViewOfProvisionalDisk(*testing.T) string {
 	case len(p.view.Untrusted) > 0:
 		return "the new disk serves without a running peer"
 	}
+	return r.finish()
+}
+
+// unverifiedOwners: n1 has set an old disk aside, and does not use its running peers until the last member has verified their disks.
+// With --min-r 1, it must not answer from its empty disk meanwhile.
+func unverifiedOwners(*testing.T) string {
+	r := findCase("formed-4/short-outage").prepare(nil)
+	r.w.plan.MinR, r.w.plan.MinW = 1, 1
+	p := r.w.nodes[0]
+	r.w.configure = func(q *process, o *node.Options) {
+		r.configure(q, o)
+		o.HasSetAside = o.HasSetAside || q == p
+	}
+	r.takeSteps(startIntact, 1, 2)
+	r.takeSteps(startEmpty, 0)
+	if p.view == nil || len(p.view.Untrusted) != len(r.w.nodes)-1 {
+		return "the new disk does not serve, or uses a peer"
+	}
+	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+		q := &core.Request{Op: op, Key: core.NewKey("new key")}
+		reply := r.send(p, q)
+		if r.await(reply); isReduced(&reply.Result) {
+			return "the new disk answers a " + op.String() + " by itself, although other owners are running"
+		}
+	}
+	r.takeSteps(startIntact, 3)
 	return r.finish()
 }
 

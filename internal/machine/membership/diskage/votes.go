@@ -61,7 +61,7 @@ func (d *Disk) HandleVoted(p *roster.Peer, number uint64) {
 		return
 	}
 	d.answered[p.Record.ID] = true
-	if d.guarded { // the first guard causes a view anyway
+	if d.guarded || !d.Trusts(p.Record.ID) { // the shards need Peer.Answered only for guarded keys and for Peer.Avoided
 		d.Revision++
 	}
 	d.Clock.Number = max(d.Clock.Number, number) // otherwise the next start would seem to use an old copy

@@ -14,6 +14,12 @@
       after: lacking :=
       code: n := min(t.Fallbacks, lacking); t.Yes += n; t.Fallbacks += n; t.No = max(0, t.No-n)
 
+- name: reduce-despite-owners
+  mistake: A quorum is reduced although owners that the node may not use are running.
+  edits:
+    - in: machine/coordinator.request.avoidsOwner
+      start: return false
+
 - name: earlier-hint-counts
   mistake: The acknowledgement of a hint for one owner counts as a vote for another owner.
   edits:
