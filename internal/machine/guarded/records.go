@@ -1,7 +1,6 @@
 package guarded
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -276,10 +275,7 @@ func (s *records) scan(first, last ring.Position, after core.GuardedKey, limit c
 // rangeAfter returns the range of the records at the positions first to last that follow a key. From may be behind To.
 func rangeAfter(first, last ring.Position, after core.GuardedKey) core.KeyRange {
 	from, to := core.GuardedRange(first, last)
-	if bytes.Compare(after.Data(), from) >= 0 {
-		from = append(slices.Clip(after.Data()), 0)
-	}
-	return core.KeyRange{From: from, To: to}
+	return core.KeyRange{From: core.StartAfter(from, after.Data()), To: to}
 }
 
 // scanRanges is scan for ascending ranges of store keys, which share the limit.

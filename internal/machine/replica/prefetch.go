@@ -108,15 +108,7 @@ func (r *Replica) PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch {
 // PrefetchChunk returns what Chunk needs for a partition.
 func (r *Replica) PrefetchChunk(p ring.Partition, after core.Key, limit core.Limit) core.Prefetch {
 	from, to := core.DataRange(r.hints.span(p))
-	return core.PrefetchScan(startAfter(from, after.Data()), to, limit)
-}
-
-// startAfter returns where a scan that begins at from continues after a store key.
-func startAfter(from, after []byte) []byte {
-	if string(after) < string(from) {
-		return from
-	}
-	return append(slices.Clip(after), 0)
+	return core.PrefetchScan(core.StartAfter(from, after.Data()), to, limit)
 }
 
 // PrefetchList returns what List needs for a partition.
@@ -148,19 +140,9 @@ func prefetchCollections(p ring.Partition, prefix string, after core.Key, limit 
 	}
 }
 
-// scanRanges scans one range after the other, until they have used up a limit together. It returns the keys.
+// scanRanges returns the first keys of some ranges that share a limit.
 func scanRanges(store core.Reader, ranges []core.KeyRange, limit core.Limit) (keys [][]byte) {
-	for _, in := range ranges {
-		next, err := store.Scan(in.From, in.To, limit, func(key, value []byte) bool {
-			keys = append(keys, key)
-			limit.Keys--
-			limit.Bytes -= len(key) + len(value)
-			return true
-		})
-		if err != nil || next != nil || limit.Keys <= 0 || limit.Bytes <= 0 {
-			break
-		}
-	}
+	core.ScanRanges(store, ranges, limit, func(key []byte) { keys = append(keys, key) })
 	return keys
 }
 
@@ -192,7 +174,7 @@ func (r *Replica) PrefetchBuckets(p ring.Partition, spans []merkle.Span, after c
 	for _, span := range spans {
 		a, b := span.Positions(uint64(first), uint64(last))
 		from, to := core.DataRange(ring.Position(a), ring.Position(b))
-		if from = startAfter(from, after.Data()); string(from) < string(to) {
+		if from = core.StartAfter(from, after.Data()); string(from) < string(to) {
 			ranges = append(ranges, core.KeyRange{From: from, To: to})
 		}
 	}

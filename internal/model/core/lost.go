@@ -6,10 +6,7 @@ import (
 )
 
 // Lost has the store keys that a damaged disk has lost, as sorted ranges with gaps between them.
-type Lost []LostRange
-
-// LostRange has the store keys from From up to, but not including, To. The bounds need not be valid keys.
-type LostRange struct{ From, To []byte }
+type Lost []KeyRange
 
 // Discarded has the ranges of keys that a store gives up because of damage, and the records in them that can still be read.
 type Discarded struct {
@@ -54,7 +51,7 @@ func (l Lost) With(from, to []byte) Lost {
 	if first < end && bytes.Compare(l[end-1].To, to) > 0 {
 		to = l[end-1].To
 	}
-	return slices.Replace(slices.Clone(l), first, end, LostRange{from, to})
+	return slices.Replace(slices.Clone(l), first, end, KeyRange{from, to})
 }
 
 // Join returns the keys that are in l or in o.
@@ -75,7 +72,7 @@ func (l Lost) Within(from, to []byte) (part Lost) {
 
 // Overlaps reports whether a key of [from, to) is lost.
 func (l Lost) Overlaps(from, to []byte) bool {
-	return slices.ContainsFunc(l, func(r LostRange) bool { return bytes.Compare(r.From, to) < 0 && bytes.Compare(from, r.To) < 0 })
+	return slices.ContainsFunc(l, func(r KeyRange) bool { return bytes.Compare(r.From, to) < 0 && bytes.Compare(from, r.To) < 0 })
 }
 
 // Has reports whether a key is lost.

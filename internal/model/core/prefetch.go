@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"bytes"
+	"slices"
+	"time"
+)
 
 // Prefetch reads what a later step of a machine will read, so that the step does not wait for the disk. It runs on another
 // goroutine, and must share only immutable data with its machine. It has no result and ignores errors, because the step reads
@@ -31,23 +35,37 @@ func PrefetchScan(from, to []byte, limit Limit) Prefetch {
 	return func(r Reader) { _, _ = r.Scan(from, to, limit, func(_, _ []byte) bool { return true }) }
 }
 
-// KeyRange is the range [From, To) of store keys.
+// KeyRange is the range [From, To) of store keys. The bounds need not be valid keys.
 type KeyRange struct{ From, To []byte }
+
+// StartAfter returns where a scan that begins at from continues after a store key.
+func StartAfter(from, after []byte) []byte {
+	if bytes.Compare(after, from) < 0 {
+		return from
+	}
+	return append(slices.Clip(after), 0)
+}
 
 // PrefetchRanges returns a Prefetch for scans of some ranges that share a limit, or nil if there are none.
 func PrefetchRanges(ranges []KeyRange, limit Limit) Prefetch {
 	if len(ranges) == 0 {
 		return nil
 	}
-	return func(r Reader) {
-		left := limit
-		left.Borrows = true
-		for i := 0; i < len(ranges) && left.Keys > 0 && left.Bytes > 0; i++ {
-			_, _ = r.Scan(ranges[i].From, ranges[i].To, left, func(key, value []byte) bool {
-				left.Keys--
-				left.Bytes -= len(key) + len(value)
-				return true
-			})
+	limit.Borrows = true
+	return func(r Reader) { ScanRanges(r, ranges, limit, func([]byte) {}) }
+}
+
+// ScanRanges scans one range after the other for a Prefetch, until they have used up a limit together. It calls f with each key.
+func ScanRanges(r Reader, ranges []KeyRange, limit Limit, f func(key []byte)) {
+	for i := 0; i < len(ranges) && limit.Keys > 0 && limit.Bytes > 0; i++ {
+		next, err := r.Scan(ranges[i].From, ranges[i].To, limit, func(key, value []byte) bool {
+			f(key)
+			limit.Keys--
+			limit.Bytes -= len(key) + len(value)
+			return true
+		})
+		if err != nil || next != nil {
+			return
 		}
 	}
 }

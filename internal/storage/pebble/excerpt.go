@@ -130,7 +130,7 @@ func (x *excerpt) entries(run []tablePart, wanted core.Lost) iter.Seq[entry] {
 }
 
 // readTable yields the entries that the intact blocks of a table have in a range. A table without an intact index has none.
-func (x *excerpt) readTable(name string, keys core.LostRange, yield func(entry) bool) (more bool) {
+func (x *excerpt) readTable(name string, keys core.KeyRange, yield func(entry) bool) (more bool) {
 	ctx := context.Background()
 	f, err := x.o.openTable(x.o.FS.PathJoin(x.folder, name), &x.err)
 	if err != nil {
@@ -156,7 +156,7 @@ func (x *excerpt) readTable(name string, keys core.LostRange, yield func(entry) 
 }
 
 // readEntries yields the entries of a range, up to the first error.
-func readEntries(r *sstable.Reader, keys core.LostRange, yield func(entry) bool) (more bool) {
+func readEntries(r *sstable.Reader, keys core.KeyRange, yield func(entry) bool) (more bool) {
 	it, err := r.NewIter(sstable.NoTransforms, keys.From, keys.To, sstable.AssertNoBlobHandles)
 	if err != nil {
 		return true
