@@ -71,7 +71,7 @@ func (r *request) layouts() []*ring.Layout {
 
 // lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it.
 func (r *request) lacksConfirmedOwners() bool {
-	return !r.rule.Sloppy && !r.c.view.MayWriteStrictlyUnfilled(r.c.config.W) && !r.c.local.IsFilled(r.partition)
+	return !r.rule.Sloppy && !r.c.view.MayWriteStrictlyUnfilled(r.c.config.W, r.Options.W) && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

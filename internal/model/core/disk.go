@@ -26,9 +26,10 @@ func (v *View) MayEndIncompleteRefill() bool {
 	return !v.Unadmitted
 }
 
-// MayWriteStrictlyUnfilled reports whether the disk may coordinate strict writes in partitions that are not filled. w is the configured W.
-func (v *View) MayWriteStrictlyUnfilled(w int) bool {
-	acknowledgesAlone := v.Unadmitted && v.ReadLayout().WriteQuorum(w) == 1
+// MayWriteStrictlyUnfilled reports whether the disk may coordinate strict writes in partitions that are not filled.
+// chosenW is the W of the request, or 0.
+func (v *View) MayWriteStrictlyUnfilled(configuredW, chosenW int) bool {
+	acknowledgesAlone := v.Unadmitted && (chosenW == 1 || v.ReadLayout().WriteQuorum(configuredW) == 1)
 
 	// New disks have forgotten the later layouts, so none of them would refuse an outdated one. They would acknowledge
 	// the write, and a strict read of the real owners would miss it.

@@ -146,9 +146,10 @@ func (w *facts) listsAllMembers(st *core.ClusterStatus) bool {
 	return true
 }
 
-// refusedStrictWrites reports whether the manual has let an owner that is not filled refuse strict writes during a request.
-func (w *facts) refusedStrictWrites(p *process, began time.Duration) bool {
-	return slices.ContainsFunc(p.viewsSince(began), func(v *core.View) bool {
-		return v.VotersLost || v.Unadmitted && v.ReadLayout().WriteQuorum(w.plan.W) == 1
+// refusedStrictWrites reports whether the manual has let an owner that is not filled refuse a strict write.
+func (w *facts) refusedStrictWrites(p *process, a *attempt) bool {
+	return slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool {
+		needsOneVote := a.operation.options.W == 1 || v.ReadLayout().WriteQuorum(w.plan.W) == 1
+		return v.VotersLost || v.Unadmitted && needsOneVote
 	})
 }

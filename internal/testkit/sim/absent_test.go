@@ -72,14 +72,25 @@ func outdatedWrite(t *testing.T) string {
 // owner, so it acknowledges no strict write until they have admitted it.
 func unadmittedWrite(t *testing.T) string {
 	t.Helper()
+	return writeAloneUnadmitted(t, 1, 0)
+}
+
+// unadmittedSmallWrite is unadmittedWrite in a cluster with W=2, where the request asks for W=1.
+func unadmittedSmallWrite(t *testing.T) string {
+	t.Helper()
+	return writeAloneUnadmitted(t, 2, 1)
+}
+
+func writeAloneUnadmitted(t *testing.T, configuredW, chosenW int) string {
+	t.Helper()
 	plan := manualPlan(1, 3)
 	plan.R = 3
-	plan.W = 1
+	plan.W = configuredW
 	s := newFillStage(t, plan)
 	s.noPulls = true
 	s.must(s.Kill(s.c))
 	s.replace(s.a)
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true}); code != core.CodeQuorum {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true, Quorum: chosenW}); code != core.CodeQuorum {
 		return fmt.Sprintf("a strict write ends with %v", code)
 	}
 	s.must(s.Start(s.c))

@@ -243,7 +243,7 @@ func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 	for p := range c.membersIn(at.working) {
 		switch shard := p.shards[int(at.partition)%len(p.shards)]; {
 		case (shard.filling || shard.filledAt >= a.began) && c.mustRefill(p, at.partition, a.began):
-			if a.operation.write != nil && c.refusedStrictWrites(p, a.began) {
+			if a.operation.write != nil && c.refusedStrictWrites(p, a) {
 				return true
 			}
 			unfilled++

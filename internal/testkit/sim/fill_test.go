@@ -43,6 +43,7 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "outdated-read", Bug: "fill-unadmitted", Run: outdatedRead},
 		{Name: "outdated-write", Bug: "write-without-voters", Run: outdatedWrite},
 		{Name: "unadmitted-write", Bug: "write-without-voters", Run: unadmittedWrite},
+		{Name: "unadmitted-small-write", Bug: "write-without-voters", Run: unadmittedSmallWrite},
 	}
 }
 
