@@ -2,9 +2,11 @@ package runtime
 
 import (
 	"bytes"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -62,16 +64,26 @@ func (r clientReader) GetAll(keys [][]byte, maxBytes int) {
 // backgroundReader is the core.Reader of background work. Each of its reads waits for a turn.
 type backgroundReader struct{ store *shardStore }
 
-func (r backgroundReader) Get(key []byte) ([]byte, error) {
-	r.store.turns.begin()
-	defer r.store.turns.end()
-	return r.store.keep(key, &r.store.backgroundReads)
+func (r backgroundReader) Get(key []byte) (value []byte, err error) {
+	r.inTurn(func() { value, err = r.store.keep(key, &r.store.backgroundReads) })
+	return value, err
 }
 
-func (r backgroundReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (r backgroundReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+	r.inTurn(func() { next, err = r.store.keepPage(from, to, limit, f) })
+	return next, err
+}
+
+// inTurn runs a read when it has its turn, and counts its CPU time.
+func (r backgroundReader) inTurn(read func()) {
 	r.store.turns.begin()
 	defer r.store.turns.end()
-	return r.store.keepPage(from, to, limit, f)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began, cpuBefore := time.Now(), threadTime()
+	read()
+	cpu := min(threadTime()-cpuBefore, time.Since(began)) // in virtual time, a read can take less time than it computes
+	r.store.backgroundCPU.Add(int64(cpu))
 }
 
 func (r backgroundReader) GetAll(keys [][]byte, maxBytes int) {

@@ -55,6 +55,17 @@ func (l *loop) endEffects() {
 	l.shard.WorkedOutside(now, part, admission.Urgent)
 }
 
+// chargePrefetches counts the CPU time of background prefetches as background work. They read and decompress most of the data, so
+// the time share would not hold without them.
+func (l *loop) chargePrefetches(now time.Duration) {
+	if l.store.backgroundCPU.Load() == 0 {
+		return
+	}
+	took := time.Duration(l.store.backgroundCPU.Swap(0))
+	l.background.total += took
+	l.shard.WorkedOutside(now, took, admission.Urgent)
+}
+
 // Compressed counts the time for which a server has compressed a page of a backup. The next pages of its shard wait for it.
 func (r *Runtime) Compressed(p ring.Partition, took time.Duration) {
 	l := r.shards[int(p)%len(r.shards)]

@@ -34,6 +34,8 @@ type shardStore struct {
 	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
 	records records
 	pages   pages
+	// backgroundCPU is the CPU time of background prefetches that the shard has not been told, in nanoseconds.
+	backgroundCPU atomic.Int64
 	// written has the latest batch that wrote a key of each slot. Only the shard's loop uses it.
 	written [writeSlots]uint64
 }
