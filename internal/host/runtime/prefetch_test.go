@@ -62,6 +62,8 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 		if took := time.Since(began); took > 20*time.Millisecond {
 			t.Errorf("%d reads of 10 ms took %v together", reads, took)
 		}
+		disk.mu.Lock()
+		defer disk.mu.Unlock()
 		again := 0
 		for i := range reads {
 			again += disk.reads[string(core.NewKey(fmt.Sprint("key ", i)).Data())] - 1
