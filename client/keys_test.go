@@ -12,6 +12,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // lists answers requests for pages of the keys k0 to k5, two at a time. The cursor is the next number.
@@ -71,6 +72,7 @@ func TestKeys(t *testing.T) {
 
 // TestKeysOfNodes checks that lists of a client and of an embedded node have exactly the keys that exist.
 func TestKeysOfNodes(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig())
 	c := connect(t, nil, nodes...)

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func (b *bench) counters() (c core.Counters) {
@@ -172,6 +173,7 @@ func TestFailedRepairsAreCounted(t *testing.T) {
 
 // Requests that a limit refuses are counted by the name of the limit.
 func TestLimitsAreCounted(t *testing.T) {
+	long.Only(t)
 	b := newBench(t, "a", 3)
 	want := func(l core.LimitName, n uint64) {
 		t.Helper()

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // longClock stores a key whose clock has this many entries from earlier starts of one node. The
@@ -69,6 +70,7 @@ func TestLongClockIsForwardedToAnOwnerWithFewerRestarts(t *testing.T) {
 
 // If the other owner does not execute the write, this node does it.
 func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
+	long.Only(t)
 	for name, fail := range map[string]func(b *bench, e core.Envelope){
 		"not sent": func(b *bench, e core.Envelope) { b.refuse(e) },
 		"silence": func(b *bench, _ core.Envelope) {

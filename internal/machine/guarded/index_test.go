@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // countingStore counts the records of guarded keys that are read.
@@ -119,6 +120,7 @@ func TestCatchUpReadsWhatWasMissed(t *testing.T) {
 }
 
 func TestCatchUpWithManyDifferencesInEachCell(t *testing.T) {
+	long.Only(t)
 	c := newFilledCluster(t, 0)
 	c.setMany("ab", "new", 3000, value("x"))
 	c.compare = time.Minute

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestClocks starts nodes with wall clocks that are ahead by some seconds, and checks how each judges its own.
@@ -145,6 +146,7 @@ func TestLateAnswersAreNotCompared(t *testing.T) {
 
 // A node whose clock counts as wrong refuses requests. It does not wait until random gossip has reached most of the repaired peers.
 func TestRepairedClocksAreComparedSoon(t *testing.T) {
+	long.Only(t)
 	w, nodes := growCluster(t, 24)
 	n := nodes[0]
 	setOthers := func(ahead time.Duration) {

@@ -183,6 +183,7 @@ func TestDatacentresChangeAlone(t *testing.T) {
 
 // A datacentre that is lost is removed by one command in another one. When it returns, its nodes are refused.
 func TestRemovedDatacentre(t *testing.T) {
+	long.Only(t)
 	for _, lost := range []string{"eu", "us"} {
 		w, eu, us := stretch(t)
 		undivided := maps.Clone(us[2].store.saved)

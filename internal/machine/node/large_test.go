@@ -95,7 +95,8 @@ func (m largeMap) costOf(fields int, request func(field int) core.Request) jobCo
 
 // TestCostOfLargeKeys has the same limits for a map with 200 fields and one with 10,000.
 func TestCostOfLargeKeys(t *testing.T) {
-	for _, fields := range long.Or([]int{200, types.MaxFields}, []int{200}) {
+	long.Only(t)
+	for _, fields := range []int{200, types.MaxFields} {
 		m := newLargeMap(t, fields)
 		for _, job := range []struct {
 			name    string

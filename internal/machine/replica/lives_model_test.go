@@ -187,7 +187,7 @@ func playLives(typ types.Type, seed uint64) (problem string, evicts bool) {
 }
 
 func TestLivesModel(t *testing.T) {
-	histories := long.Or[uint64](4000, 300)
+	histories := long.Or[uint64](4000, 60)
 	for _, typ := range []types.Type{types.Value, types.Set, types.Map} {
 		var problems []string
 		evicting := 0

@@ -5,11 +5,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // Nodes that restart all the time do not make the versions of a counter more or larger without limit, because
 // a round removes the clock entries of their earlier starts. Deletes do not either.
 func TestSharesDoNotPileUp(t *testing.T) {
+	long.Only(t)
 	for _, test := range []struct {
 		name              string
 		restarts, deletes int // how many rounds lie between them; 0: none

@@ -122,6 +122,7 @@ func TestRefusedWithoutContinue(t *testing.T) {
 		"a large value":           {"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: 1025", 0, 413},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel() // some versions of net/http wait half a second before they close such a connection
 			line, headers, _ := strings.Cut(test.request, " HTTP/1.1")
 			if !strings.Contains(headers, "Content-Length") {
 				headers += "\r\nContent-Length: 5"

@@ -299,7 +299,7 @@ func TestOneClientRemoves(t *testing.T) {
 		{"SADD s a", "SREM s a", ":1"},
 		{"HSET h f v", "HDEL h f", ":1"},
 	} {
-		for range 300 {
+		for range long.Or(300, 50) {
 			clients[0].do(strings.Fields(test.create)...)
 			for _, c := range clients {
 				c.send(encode(strings.Fields(test.remove)...))

@@ -162,6 +162,7 @@ func predict(commands string) []redis.Target {
 }
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
+	long.Only(t)
 	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * core.MaxGuardedBytes } // as the checker advises
 	nodes := map[bool]*dynamo.Node{false: startNode(t, largeValues), true: startNode(t, func(c *dynamo.Config) {
 		largeValues(c)

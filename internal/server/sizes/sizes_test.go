@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func (c *cluster) sample(t *testing.T) Report {
@@ -55,6 +56,7 @@ func TestSampleOfFewKeysIsExact(t *testing.T) {
 
 // Large keys end most samples, and the collection is in one partition. Neither may distort the estimate.
 func TestSampleIsUnbiasedAndBounded(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1024)
 		c.add(Ordinary, "video/", 20_000, 1<<20)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // cart is a map that clients change in two datacentres.
@@ -53,6 +54,7 @@ func (s *cart) extendInCut() {
 
 // TestTTLsInACut plays changes of a cart with a TTL in a network partition. None of them may need an excuse.
 func TestTTLsInACut(t *testing.T) {
+	long.Only(t)
 	for name, play := range map[string]func(*cart){
 		"an extension alone": (*cart).extendInCut,
 		"a write after the earlier expiry": func(s *cart) {

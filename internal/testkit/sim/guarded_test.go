@@ -9,6 +9,7 @@ import (
 
 // TestGuardedKeys runs clusters with guarded keys. make sim-long GUARDED=true runs more.
 func TestGuardedKeys(t *testing.T) {
+	long.Only(t)
 	if s := runFeature(t, 8, (*sim.Plan).WithGuarded).Guarded; s.Won == 0 || s.Lost == 0 || s.Reads == 0 {
 		t.Errorf("too little has happened: %v", &s)
 	}

@@ -141,6 +141,7 @@ func only(t *testing.T, plan *sim.Plan, list string) *sim.Plan {
 func TestHours(t *testing.T) {
 	hours := *hoursFlag
 	if hours == 0 {
+		long.Only(t) // the quick tests run shorter random plans with runFeature
 		hours = defaultHours
 	}
 	began := time.Now()
@@ -393,7 +394,7 @@ func TestTraceHash(t *testing.T) {
 // TestLinkLongerThanThePeerTimeout runs two datacentres whose round trip is longer than the peer timeout. Breakers
 // must close all the same.
 func TestLinkLongerThanThePeerTimeout(t *testing.T) {
-	plan := sim.NewDividedPlan(3, 10*time.Minute)
+	plan := sim.NewDividedPlan(3, long.Or(10*time.Minute, 3*time.Minute))
 	plan.Link.Latency = plan.PeerTimeout * 6 / 10
 	check(t, sim.Run(plan, nil))
 }

@@ -109,6 +109,7 @@ func TestJoinOverSlowLinks(t *testing.T) {
 // TestRepairOverSlowLinks checks that anti-entropy can repair large values without hints, over
 // a link on which each value takes 16 s.
 func TestRepairOverSlowLinks(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(5) {
 		p := slowPlan(seed, 0)
 		p.AntiEntropy, p.HintBytes = 10*time.Second, 1

@@ -1,4 +1,4 @@
-package settings_test
+package dynamo_test
 
 import (
 	"reflect"
@@ -25,8 +25,8 @@ func fields(of reflect.Type, prefix string) (names []string) {
 	return names
 }
 
-// The table has a row for each field of dynamo.Config, in the same order.
-func TestTableHasAllFields(t *testing.T) {
+// The table of package settings has a row for each field of dynamo.Config, in the same order.
+func TestSettingsCoverAllFields(t *testing.T) {
 	var rows []string
 	for _, s := range settings.All() {
 		rows = append(rows, s.Field)
@@ -39,7 +39,7 @@ func TestTableHasAllFields(t *testing.T) {
 	}
 }
 
-func TestCheck(t *testing.T) {
+func TestInvalidSettings(t *testing.T) {
 	config := dynamo.DefaultConfig()
 	if faults := settings.Check(config); len(faults) > 0 {
 		t.Errorf("the defaults are invalid: %v", faults)
