@@ -238,7 +238,7 @@ func (s *faultyStore) compare(operations []operation, replies string, seen map[s
 
 // The seed decides the operations. The faults also depend on the order in which goroutines run.
 func TestOrderAgainstModel(t *testing.T) {
-	seeds := long.Or(600, 30)
+	seeds := long.Or(600, 60)
 	for name, unordered := range map[string][]uint8{"ordered": nil, "unordered": {1}} {
 		seen := map[string]int{}
 		for seed := range uint64(seeds) {
