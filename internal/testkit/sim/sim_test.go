@@ -25,7 +25,7 @@ var (
 	seedFlag  = flag.Uint64("sim.seed", 1, "the seed of TestSeed, and the first seed of TestHours")
 	onlyFlag  = flag.String("sim.only", "", "the numbers of the faults that TestSeed keeps, separated by commas; empty: all")
 	traceFlag = flag.String("sim.trace", "", "the file to which TestSeed writes its trace as text")
-	hoursFlag = flag.Int("sim.hours", 0, "the number of simulated hours of TestHours; 0: a few")
+	hoursFlag = flag.Int("sim.hours", 0, "the number of simulated hours of TestHours; 0: one hour, and only with the tag long")
 	// A run adds the same number of nodes whatever its length, so short runs have more of them per hour.
 	shrinkFlag = flag.Int("sim.shrink", 150, "the number of runs that look for the fewest faults of a failed run")
 	lengthFlag = flag.Duration("sim.length", time.Hour, "the simulated time of each seed")
