@@ -231,9 +231,18 @@ datacentres: ## measure two datacentres with a long link, and cut it under load:
 sim: bug-overlay ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with a link of the laboratory
 	@$(if $(value LINK),$(LAB_REPLAY),$(GO) test ./internal/testkit/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v)
 
+# The features that all seeds of sim-long and sim-hunt get.
+feature = $(if $(filter true,$(1)),$(2))
+FEATURES = $(strip $(call feature,$(GUARDED),guarded) $(call feature,$(CACHES),caches) $(call feature,$(SWAPS),swaps) \
+	$(call feature,$(RESTORES),restores) $(call feature,$(ROWS),rows))
+
 .PHONY: sim-long
-sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true, with rows: ROWS=true
-	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
+sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000; with GUARDED=true, CACHES=true, SWAPS=true, RESTORES=true or ROWS=true, all seeds have that feature
+	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) $(addprefix -sim.,$(FEATURES)) -sim.seed=$(SEED) -timeout 24h -v
+
+.PHONY: sim-hunt
+sim-hunt: ## count the failures among seeds that the commit determines: make sim-hunt HOURS=1000, with the features of sim-long; FOR=2h limits the real time, and COMMIT=… continues an earlier hunt
+	@$(GO) run ./internal/testkit/hunt -hours=$(HOURS) -for=$(or $(FOR),0) -commit=$(or $(COMMIT),HEAD) $(FEATURES)
 
 .PHONY: restarts
 restarts: ## simulate every order in which up to four machines can restart, in about 7 minutes

@@ -63,7 +63,7 @@ func TestSeed(t *testing.T) {
 		long.Only(t) // TestHours has this seed too
 	}
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
-	plan.Hashed = true
+	plan.Hashed = testing.Verbose() // a hunt does not need the hash, which takes time
 	var text io.Writer
 	if *traceFlag != "" {
 		f, err := os.Create(*traceFlag)
@@ -78,7 +78,9 @@ func TestSeed(t *testing.T) {
 		text = f
 	}
 	r := sim.Run(plan, text)
-	t.Logf("%v\ntrace %016x\n%v", plan, r.TraceHash, &r.Stats)
+	if plan.Hashed {
+		t.Logf("%v\ntrace %016x\n%v", plan, r.TraceHash, &r.Stats)
+	}
 	check(t, r)
 }
 
