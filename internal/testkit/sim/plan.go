@@ -41,6 +41,9 @@ type Plan struct {
 
 	// Hashed asks for Report.TraceHash. It does not change the run, but makes it slower.
 	Hashed bool
+	// TraceFrom and TraceUntil limit the text of a trace, which has hundreds of megabytes for an hour. A TraceUntil other than 0 also
+	// ends the run.
+	TraceFrom, TraceUntil time.Duration
 	// StopAt has names of checkers. The run ends early when each of them has reported a violation.
 	StopAt []string
 

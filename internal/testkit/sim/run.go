@@ -156,6 +156,7 @@ func (w *world) runUntil(end time.Duration) {
 		e := w.queue.pop()
 		w.now = e.at
 		e.do()
+		w.aborted = w.aborted || w.plan.TraceUntil > 0 && w.now > w.plan.TraceUntil
 	}
 	w.now = max(w.now, end)
 }

@@ -25,6 +25,8 @@ var (
 	seedFlag  = flag.Uint64("sim.seed", 1, "the seed of TestSeed, and the first seed of TestHours")
 	onlyFlag  = flag.String("sim.only", "", "the numbers of the faults that TestSeed keeps, separated by commas; empty: all")
 	traceFlag = flag.String("sim.trace", "", "the file to which TestSeed writes its trace as text")
+	fromFlag  = flag.Duration("sim.from", 0, "the simulated time at which that text begins")
+	untilFlag = flag.Duration("sim.until", 0, "the simulated time at which TestSeed ends; 0: it runs to the end")
 	hoursFlag = flag.Int("sim.hours", 0, "the number of simulated hours of TestHours; 0: one hour, and only with the tag long")
 	// A run adds the same number of nodes whatever its length, so short runs have more of them per hour.
 	shrinkFlag = flag.Int("sim.shrink", 150, "the number of runs that look for the fewest faults of a failed run")
@@ -64,6 +66,7 @@ func TestSeed(t *testing.T) {
 	}
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
 	plan.Hashed = testing.Verbose() // a hunt does not need the hash, which takes time
+	plan.TraceFrom, plan.TraceUntil = *fromFlag, *untilFlag
 	var text io.Writer
 	if *traceFlag != "" {
 		f, err := os.Create(*traceFlag)

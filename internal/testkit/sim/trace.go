@@ -27,15 +27,19 @@ type tracer struct {
 	hashes bool // see Plan.Hashed
 	hash   uint64
 	out    *bufio.Writer // nil: no text is written
+	from   time.Duration // see Plan.TraceFrom
 }
 
 func newTracer(plan *Plan, w io.Writer) *tracer {
-	t := &tracer{hashes: plan.Hashed}
+	t := &tracer{hashes: plan.Hashed, from: plan.TraceFrom}
 	if w != nil {
 		t.out = bufio.NewWriterSize(w, 1<<20)
 	}
 	return t
 }
+
+// writes reports whether the events of a time are written as text.
+func (t *tracer) writes(at time.Duration) bool { return t.out != nil && at >= t.from }
 
 // step records that a loop gives an input to its machine.
 func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
@@ -44,7 +48,7 @@ func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
 		t.add([]any{at, p.index, l.index, reflect.TypeOf(in).String(), in})
 	}
 	switch {
-	case t.out == nil:
+	case !t.writes(at):
 	case l.index == controlLoop:
 		t.printf(at, "%v control %s", p.id, inputText(in))
 	default:
@@ -54,7 +58,7 @@ func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
 
 // lost records that the network loses a message.
 func (t *tracer) lost(at time.Duration, e *core.Envelope) {
-	if t.out != nil {
+	if t.writes(at) {
 		t.printf(at, "  lost: %s", envelopeText(e))
 	}
 }
@@ -107,7 +111,7 @@ func (t *tracer) walk(v reflect.Value) {
 
 // printf writes a line of text.
 func (t *tracer) printf(at time.Duration, format string, args ...any) {
-	if t.out == nil {
+	if !t.writes(at) {
 		return
 	}
 	_, _ = fmt.Fprintf(t.out, "%12.6f ", at.Seconds()) // flush returns the error
