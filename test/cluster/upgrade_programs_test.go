@@ -48,6 +48,7 @@ func releasedProgram(commit string) programBuild {
 // The programs are built once for all tests, and only if a test needs them.
 var (
 	latestProgram  = releasedProgram(released.LatestCommit())
+	seventhProgram = releasedProgram(released.SeventhCommit)
 	sixthProgram   = releasedProgram(released.SixthCommit)
 	fifthProgram   = releasedProgram(released.FifthCommit)
 	fourthProgram  = releasedProgram(released.FourthCommit)

@@ -390,6 +390,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
 
+// TestUpgradeFromSeventh does the same with the seventh release, which has no caches and no provisional disks.
+func TestUpgradeFromSeventh(t *testing.T) { upgradeAndBack(t, seventhProgram) }
+
 // TestUpgradeFromSixth does the same with the sixth release, which has no lines of decisions and no large transactions.
 func TestUpgradeFromSixth(t *testing.T) { upgradeAndBack(t, sixthProgram) }
 

@@ -29,6 +29,35 @@ func TestForcedDecision(t *testing.T) {
 	testSingleNodes(t, released.ForcedDecisionArchive)
 }
 
+// TestCache opens the directory of a node with a cache index. The index must count the recorded keys, and a node without the limit
+// must still have them.
+func TestCache(t *testing.T) {
+	t.Parallel()
+	testSingleNodes(t, released.CacheArchive)
+	for _, release := range releases(t) {
+		dir := t.TempDir()
+		if unpack(t, release, released.CacheArchive, dir) {
+			t.Run(release+"/index", func(t *testing.T) { testCacheIndex(t, release, dir) })
+		}
+	}
+}
+
+func testCacheIndex(t *testing.T, release, dir string) {
+	n, err := released.StartAlone(t.Context(), program(t), dir, released.LargeCacheLimit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	cache, err := released.AwaitCacheWithinLimit(t.Context(), n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := slices.DeleteFunc(guardedOf(t, release, dir).Keys, func(k released.GuardedKey) bool { return k.Version == 0 })
+	if cache.Keys != uint64(len(kept)) {
+		t.Errorf("the cache counts %d keys; it had %d", cache.Keys, len(kept))
+	}
+}
+
 // testSingleNodes reads and changes the guarded keys in one archive of each release.
 func testSingleNodes(t *testing.T, archive string) {
 	for _, release := range releases(t) {

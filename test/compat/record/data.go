@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-// recordData records the data that a release writes: data directories of each engine, unfinished transactions,
+// recordData records the data that a release writes: data directories of each engine, unfinished transactions, a cache,
 // backups and a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
 func recordData(ctx context.Context, commit, program, scratch string) error {
 	parent := filepath.Join(testdata, "stores")
@@ -57,6 +57,7 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 	begin(released.ForcedDecisionArchive, func(nodes string) error {
 		return recordForcedDecision(ctx, program, nodes, archive(released.ForcedDecisionArchive))
 	})
+	begin(released.CacheArchive, func(nodes string) error { return recordCache(ctx, program, nodes, archive(released.CacheArchive)) })
 	begin("users", func(nodes string) error { return recordUsers(ctx, program, nodes, filepath.Join(unfinished, "users")) })
 	if err := all.Wait(); err != nil {
 		return err

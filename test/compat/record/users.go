@@ -30,10 +30,11 @@ func recordUsers(ctx context.Context, program, scratch, folder string) error {
 	_, err := add("ann", "read=cart/", "write=cart/", "--secret-file", secrets)
 	random, opsErr := add("ops", "read", "write", "admin")
 	_, robotErr := add("robot", "read=user/,a%20b%2Cc%25/", "--no-secret")
-	if err := errors.Join(err, opsErr, robotErr); err != nil {
+	_, cacheErr := add("cache", "read@2", "write@0,2-3=user/", "--no-secret")
+	if err := errors.Join(err, opsErr, robotErr, cacheErr); err != nil {
 		return err
 	}
-	if err := os.WriteFile(secrets, []byte("ann:a-secret-of-ann\n"+random+"robot\nops:a-wrong-secret\nstranger:a-secret\n"), 0o600); err != nil {
+	if err := os.WriteFile(secrets, []byte("ann:a-secret-of-ann\n"+random+"robot\ncache\nops:a-wrong-secret\nstranger:a-secret\n"), 0o600); err != nil {
 		return err
 	}
 	lines, err := released.Access(ctx, program, folder, scratch)

@@ -37,6 +37,11 @@ redis-listen: 127.0.0.1:6379
 redis-advertise-addr: db9.example:6379
 redis-conditions: local
 redis-unordered: 2-15
+sentinel-listen: 127.0.0.1:26379
+sentinel-aliases:
+  - primary
+  - main
+cache-limit: 2=10GiB,3=500MiB
 transport: http
 join:
   - 127.0.0.1:7171

@@ -31,6 +31,9 @@ const FifthCommit = "46d10a727a065ab5808e58b8a2a0cfc224e1deca"
 // SixthCommit is the commit of the sixth release, which is the last one without lines of decisions and large transactions.
 const SixthCommit = "70480b45374e4ba87799fc424d0ca1e1ff6889b2"
 
+// SeventhCommit is the commit of the seventh release, which is the last one without caches and provisional disks.
+const SeventhCommit = "b7a8b8515a5b18943cbc2e8989f961b76fba4c10"
+
 // HasLog reports whether a release, named by its short commit, has the log in front of pebble.
 func HasLog(release string) bool { return HidesLives(release) && release != Short(FifthCommit) }
 

@@ -45,6 +45,7 @@ const (
 	TransactionsArchive      = "transactions"       // the node was killed during transactions across two keys
 	LargeTransactionsArchive = "large-transactions" // the same with more than 128 keys per transaction
 	ForcedDecisionArchive    = "forced-decision"    // an operator has accepted the loss of all voters
+	CacheArchive             = "cache"              // the node has evicted keys from a limited database
 )
 
 // The files of an archive besides the data directories.
