@@ -155,6 +155,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		promised := v.highest()
+		m.noteHold(now, q.Key, &v.record, next.hold)
 		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
 		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
 

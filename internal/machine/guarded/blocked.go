@@ -73,11 +73,11 @@ func (p *proposal) needsValue() bool {
 }
 
 // holdAge returns for how long the hold in the round's state has existed, at least.
-func (r *rounds) holdAge() time.Duration {
-	if found := holdIn(r.found.State); found == nil || found.id != r.next.hold.id {
+func (r *rounds) holdAge(now core.Now) time.Duration {
+	if !hasHold(r.found.State, r.next.hold.id) {
 		return 0 // this round has added the hold
 	}
-	return r.found.Age
+	return r.m.holdAge(now, r.key, r.next.hold.id, r.found.Age)
 }
 
 // waitForHold lets a proposal wait for a hold of some age. If the hold has lasted too long, this node has its transaction decided.

@@ -19,8 +19,10 @@ const (
 	// maxEvictingBytes limits their values, because each owner sends the value with its promise.
 	maxEvictingBytes = 2 << 20
 
-	// evictPause is the pause after a sample that has found nothing to evict, or after a round that has failed.
-	evictPause = 50 * time.Millisecond
+	// evictPause is the pause after a sample that has found nothing to evict, or after a round that has failed. It doubles up to
+	// maxEvictPause while all rounds fail.
+	evictPause    = 50 * time.Millisecond
+	maxEvictPause = 3 * time.Second
 )
 
 // evictor shrinks one cache of a shard to the size that Control has asked for. Each owner evicts from all its partitions, so no node
@@ -38,7 +40,8 @@ type evictor struct {
 
 	running      map[string]*eviction // by store key
 	runningBytes uint64
-	window       int // how many may run, judging by the duration of recent rounds
+	window       int           // how many may run, judging by the duration of recent rounds
+	failurePause time.Duration // after the latest round; 0 if that has succeeded
 }
 
 // eviction is the delete of one version of a key. A repeat finds another version or none, so it needs no serial, and leaves no outcome
@@ -144,6 +147,11 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 	if e.isUsedSinceSample(v) {
 		return 0
 	}
+	if holdIn(own.state) != nil {
+		// The round would change nothing, and would compete with those that end the hold.
+		e.noteUse(now, v.key)
+		return 0
+	}
 	ev := &eviction{version: headOf(own.state).value.Version}
 	p := &proposal{Propose: &core.Propose{Key: v.key}, deadline: now.Mono + peercall.AnswerTime, evicts: ev}
 	p.done = func(now core.Now, _ *core.GuardedValue) {
@@ -164,13 +172,26 @@ func (e *evictor) ended(now core.Now, p *proposal) {
 	if p.evicts.removed && isResult(p.code) {
 		e.m.cacheIndex.usage[e.database].Evictions++
 		e.m.cacheIndex.changed = true
+		e.failurePause = 0
 		return
 	}
 	// The key may be held, or this disk may be too full for its newer value. It must not be the victim of each further sample.
 	e.noteUse(now, p.Key)
 	if p.code != core.CodeNotFound {
-		e.next = now.Mono + evictPause
+		e.pauseAfterFailure(now)
 	}
+}
+
+// pauseAfterFailure delays the next eviction.
+func (e *evictor) pauseAfterFailure(now core.Now) {
+	pause := evictPause
+	if len(e.running) == 0 {
+		// If no other key can be evicted, each sample has the same victim. Its rounds would never end, and delay its clients.
+		// Rounds that fail together count once, because a moment of overload must not stop eviction for seconds.
+		e.failurePause = min(max(evictPause, 2*e.failurePause), maxEvictPause)
+		pause = e.failurePause
+	}
+	e.next = now.Mono + pause
 }
 
 // adjustWindow allows one more eviction after a fast round, and half as many after a slow or failed one.

@@ -119,6 +119,7 @@ func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *cor
 func (m *Machine) removeRecord(key core.GuardedKey, r *record, out *core.Out) {
 	m.updateIndexes(key, r.indexed, indexed{}, out)
 	m.records.replace(key, r.state, nil, out)
+	delete(m.repeatedHolds, string(key.Data()))
 }
 
 func (m *Machine) updateIndexes(key core.GuardedKey, before, after indexed, out *core.Out) {

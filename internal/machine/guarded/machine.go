@@ -99,6 +99,8 @@ type Machine struct {
 	catchUp catchUp
 	clock   voteClock
 
+	repeatedHolds map[string]repeatedHold // by store key
+
 	caches
 
 	requests [core.Ops][core.Codes]uint64
@@ -115,8 +117,8 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
 		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
-		promises: map[ring.Partition]core.Ballot{},
-		records:  newRecords(store, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
+		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{},
+		records: newRecords(store, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m

@@ -16,7 +16,7 @@ const (
 	spareVersions = 8
 
 	// The pause before a round is tried again is random, and its limit doubles with each try. So two proposers do not
-	// outbid each other for ever.
+	// outbid each other for ever. With distant owners, the limit can exceed lastPause; see rounds.pauseLimit.
 	firstPause = 2 * time.Millisecond
 	lastPause  = 100 * time.Millisecond
 
@@ -492,7 +492,7 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	m.counters.Rounds++
 	for _, p := range r.running {
 		if r.next.hold != nil && p.needsValue() {
-			m.block(now, r.key).waitForHold(now, p, r.next.hold, r.holdAge(), out)
+			m.block(now, r.key).waitForHold(now, p, r.next.hold, r.holdAge(now), out)
 			continue
 		}
 		m.noteOutcome(now, p)
@@ -555,18 +555,46 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 	}
 	if r.has(outbid) {
 		r.m.counters.Conflicts++
+		r.giveWay(now, out)
 	} else if r.has(full) { // the owners with space are slow, or have no vote
 		r.needsFullDisk = true
 	}
-	maxPause := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), lastPause)
+	maxPause := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), r.pauseLimit())
 	r.tries++
-	if r.tries == 1 && !r.has(refused) { // no pause: the first ballot may just have been below the owners' promises
+	mayBeFirstBallot := r.tries == 1 && !r.has(refused) // it may just have been below the owners' promises
+	if mayBeFirstBallot || len(r.running)+len(r.waiting) == 0 {
 		r.begin(now, true, out)
 		return
 	}
 	r.step = pausing
 	r.m.start(r)
 	r.m.wakeAt(&r.ticket, now.Mono+time.Duration(r.m.rng.Int64N(int64(maxPause))))
+}
+
+// pauseLimit returns the longest pause before the next try.
+func (r *rounds) pauseLimit() time.Duration {
+	if !r.has(outbid) {
+		return lastPause
+	}
+	// The other proposer needs two round trips without a higher ballot. If no pause were that long, neither would ever win.
+	return lastPause + tripsPerRequest*r.m.longestTrip(r.partition)
+}
+
+// giveWay ends the proposals of background work, if another proposer has outbid a repeated round.
+func (r *rounds) giveWay(now core.Now, out *core.Out) {
+	if r.tries == 0 {
+		return
+	}
+	// The other proposer may have clients, whose requests would time out while the two outbid each other. Background work finds the
+	// key again in its next pass.
+	endsInBackground := func(p *proposal) bool {
+		if p.done != nil {
+			r.m.answer(now, p, core.Proposed{Code: core.CodeOverloaded}, out)
+		}
+		return p.done != nil
+	}
+	r.running = slices.DeleteFunc(r.running, endsInBackground)
+	r.waiting = slices.DeleteFunc(r.waiting, endsInBackground)
 }
 
 func (r *rounds) wake(now core.Now, out *core.Out) {

@@ -58,6 +58,12 @@ func scenarios() []coretest.Scenario {
 		{Name: "cache-evicts-locally", Bug: "cache-evicts-locally", Run: cacheEvictsLocally},
 		{Name: "cache-keeps-stamp", Bug: "cache-keeps-stamp", Run: cacheKeepsStamp},
 		{Name: "cache-evicts-behind", Bug: "cache-evicts-behind", Run: cacheEvictsBehind},
+		{Name: "cache-retries-held", Bug: "cache-retries-held", Run: cacheRetriesHeld},
+		{Name: "cache-retries-at-once", Bug: "cache-retries-at-once", Run: cacheRetriesAtOnce},
+		{Name: "hold-age-anew", Bug: "hold-age-anew", Run: holdAgeAnew},
+		{Name: "turn-of-dead-owner", Bug: "turn-of-dead-owner", Run: turnOfDeadOwner},
+		{Name: "background-competes", Bug: "background-competes", Run: backgroundCompetes},
+		{Name: "pause-below-round", Bug: "pause-below-round", Run: pauseBelowRound},
 	}
 }
 

@@ -77,7 +77,7 @@ func (s *sweep) sweepRecords(now core.Now, out *core.Out) (read, found, bytes in
 	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key core.GuardedKey, r record) {
 		read++
 		bytes += len(key.Data()) + len(r.state)
-		if s.isVoid(&r, out) || s.isDue(now, &r) {
+		if s.isVoid(&r, out) || s.isDue(now, key, &r) {
 			keys = append(keys, key)
 		}
 	})
@@ -160,7 +160,15 @@ func (s *sweep) rank() int {
 }
 
 // turn returns how long this node leaves the records of the present partition to other owners.
-func (s *sweep) turn() time.Duration { return time.Duration(s.rank()) * sweepTurn }
+func (s *sweep) turn() (turn time.Duration) {
+	for _, owner := range s.m.view.Guard.Live[0].Owners(s.partition)[:max(0, s.rank())] {
+		// A dead owner gets no turn. Each write makes a record young again, so the receipts of a busy key would wait for its return.
+		if _, reached := s.m.reach(owner.Node); reached {
+			turn += sweepTurn
+		}
+	}
+	return turn
+}
 
 // isVoid reports whether a record is from an earlier tenure. A disk that has lost its vote keeps its records until it has a
 // new one, in case an operator needs them.
@@ -170,7 +178,7 @@ func (s *sweep) isVoid(r *record, out *core.Out) bool {
 }
 
 // isDue reports whether this node should start a round for a record.
-func (s *sweep) isDue(now core.Now, r *record) bool {
+func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record) bool {
 	turn := s.turn()
 	found, _ := decodeState(r.state)
 	age := s.m.ageOf(now, r)
@@ -178,7 +186,7 @@ func (s *sweep) isDue(now core.Now, r *record) bool {
 	case len(found.receipts) > 0: // the record of a busy key never gets old
 		return age >= turn
 	case found.hold != nil:
-		return age >= oldHold+turn
+		return s.m.holdAge(now, key, found.hold.id, age) >= oldHold+turn
 	case found.value.Exists():
 		late := core.MaxClockError + turn
 		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
@@ -196,7 +204,7 @@ func (s *sweep) handleRecord(now core.Now, key core.GuardedKey, r *record, out *
 	case s.isVoid(r, out):
 		invariant.Require(!m.view.Guard.IsChanging(), "no record is removed while new owners copy")
 		m.removeRecord(key, r, out)
-	case !s.isDue(now, r):
+	case !s.isDue(now, key, r):
 	case found.hold != nil || len(found.receipts) > 0:
 		s.endTransactions(now, key, &found, out)
 	case s.reachesAllOwners() || found.value.Exists():

@@ -298,3 +298,39 @@
     - in: machine/guarded.rounds.decode
       condition: r.next.needsWallClock()
       code: 'false'
+
+- name: cache-retries-held
+  mistake: An owner runs rounds to evict a key that a transaction holds.
+  edits:
+    - in: machine/guarded.evictor.begin
+      skip: if holdIn(own.state)
+
+- name: cache-retries-at-once
+  mistake: The pause after a failed eviction never grows.
+  edits:
+    - in: machine/guarded.evictor.pauseAfterFailure
+      skip: if len(e.running)
+
+- name: hold-age-anew
+  mistake: The age of a hold begins again when an owner accepts it again.
+  edits:
+    - in: machine/guarded.Machine.holdAge
+      start: return stateAge
+
+- name: turn-of-dead-owner
+  mistake: The sweeper leaves records to owners that are dead.
+  edits:
+    - in: machine/guarded.sweep.turn
+      start: return time.Duration(s.rank()) * sweepTurn
+
+- name: background-competes
+  mistake: A background round goes on outbidding another proposer.
+  edits:
+    - in: machine/guarded.rounds.giveWay
+      start: return
+
+- name: pause-below-round
+  mistake: The pause of a proposer that was outbid is always shorter than a round between datacentres.
+  edits:
+    - in: machine/guarded.rounds.pauseLimit
+      start: return lastPause
