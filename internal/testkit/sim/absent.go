@@ -153,3 +153,19 @@ func (w *facts) refusedStrictWrites(p *process, a *attempt) bool {
 		return v.VotersLost || v.Unadmitted && needsOneVote
 	})
 }
+
+// viewsWithoutVoters returns the views in which a node has found all voters lost during an operation: the node p that has answered it,
+// or one to which its write was forwarded.
+func viewsWithoutVoters(nodes []*process, p *process, o *operation) (views []*core.View) {
+	for _, q := range nodes {
+		if q == p || o.write != nil && q.isIn(o.write.forwardedTo) {
+			views = append(views, q.viewsSince(o.began)...)
+		}
+	}
+	return slices.DeleteFunc(views, func(v *core.View) bool { return v == nil || !v.VotersLost })
+}
+
+// knowsTooFewMembers reports whether the operation is a write, and a view has fewer than its W members.
+func knowsTooFewMembers(v *core.View, o *operation) bool {
+	return o.write != nil && len(v.Peers)+1 < o.write.required
+}

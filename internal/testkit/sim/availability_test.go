@@ -38,3 +38,36 @@ func TestAvailabilityIsJudgedBesideFaults(t *testing.T) {
 		})
 	}
 }
+
+// TestStaleReadAfterHandover lets F hand a hint over to the only owner while a read with its context begins. The owner is cut off
+// from the read's node, so no node that the read reaches has the version any more.
+func TestStaleReadAfterHandover(t *testing.T) {
+	plan := manualPlan(1, 3)
+	plan.N, plan.R, plan.W = 1, 1, 1
+	s := newFillStage(t, plan)
+	owner, fallback, reader := s.list[0], s.list[1], s.list[2]
+	s.isolate(true, owner)
+	s.mustDo(Request{Node: fallback, Op: core.OpPut, Key: "k", Value: "x"})
+	s.cut(fallback, []int{owner}, false)
+	s.run(time.Minute)
+	s.w.plan.Faults = []Fault{{Kind: Misjudge, Nodes: 1 << owner}} // so the checker knows that the owner does not work
+	s.w.activeFaults = []int{0}
+	s.noRepairs = false
+	s.also = func(e *core.Envelope) time.Duration { // the read begins before F gets the acknowledgement, and reaches F after it
+		if _, isRead := e.Msg.(*core.Read); isRead {
+			return 150 * time.Millisecond
+		}
+		if e.Reply && e.Req.Machine() == core.MachineHandoff {
+			return 50 * time.Millisecond
+		}
+		return 0
+	}
+	for s.values(owner) == 0 {
+		s.run(time.Millisecond)
+	}
+	s.w.manual = false // so that availability is judged
+	code := s.do(Request{Node: reader, Op: core.OpGet, Key: "k", Seen: true})
+	if n := s.w.report.Stats.Excuses[sessionStale]; code != core.CodeStale || n == 0 || len(s.Violations()) > 0 {
+		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
+	}
+}

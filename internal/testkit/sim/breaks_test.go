@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -173,4 +174,16 @@ func watchBreaksAtEachCursor(t *testing.T) string {
 		s.watch.Cursor = e.Interim
 	}
 	return "each step begins with an interim cursor"
+}
+
+// TestResumingCursorIsNotDisturbed checks that random watchers resume with all their standbys. The differences of a standby name the
+// rows that it may have sent in an older state.
+func TestResumingCursorIsNotDisturbed(t *testing.T) {
+	cursor := core.Cursor{Sources: []core.Source{{Node: "n1"}, {Node: "n2", Differs: []string{"row"}}}}
+	w := &watcher{w: newWorld(manualPlan(1, 3), nil), rng: core.Stream(1, "test"), watch: core.Watch{OnlyCurrent: true, Resumes: true}}
+	for range 20 {
+		if got := w.disturbed(cursor); !reflect.DeepEqual(got, cursor) {
+			t.Fatalf("the watcher resumes with %+v", got)
+		}
+	}
 }

@@ -113,6 +113,8 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 		return false
 	case o.write != nil && !c.forwardsWork(a, at):
 		return false
+	case slices.ContainsFunc(viewsWithoutVoters(c.nodes, p, o), func(v *core.View) bool { return knowsTooFewMembers(v, o) }):
+		return false // the coordinator does not reach W nodes, and cannot know that the cluster has fewer
 	}
 	for _, l := range p.view.Layouts.Live {
 		voters := bitsOf(l.Owners(at.partition))
@@ -204,7 +206,8 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 			return p.isIn(at.working) && slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool { return v.VotersLost })
 		}
 		mayMissMembers := anyFailed || anyNode(lacksVoters) && !c.hadTimeToRecover(a.began)
-		outOfReach := a.seenAt&at.working == 0
+		// A working node may have handed its hint to an owner that does not work, before the search has asked it.
+		outOfReach := a.seenAt&at.working == 0 || o.seen != nil && c.holdersOfSeen(o)&at.working == 0
 		return c.excusedIf(outOfReach && mayMissMembers, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
 	case core.CodeUnsupported:
 		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
@@ -226,7 +229,8 @@ func (w *facts) mayRefuseByClock(code core.Code, began time.Duration, nodes uint
 	since := max(0, began-clockComparison)
 	started := func(p *process) bool { return p.isIn(nodes) && max(p.servesSince, p.joinedAt, p.lastStallEnd) >= since }
 	uncompared := slices.ContainsFunc(w.nodes, started) || w.trouble.clockJumped > since
-	return w.excusedIf(code == core.CodeWrongClock && w.trouble.wrongClock > since, clockRefusal) ||
+	anyWrong := slices.ContainsFunc(w.nodes, func(p *process) bool { return w.trouble.hadWrongClock(p, since) })
+	return w.excusedIf(code == core.CodeWrongClock && anyWrong, clockRefusal) ||
 		w.excusedIf(code == core.CodeNotReady && uncompared, clockUncompared)
 }
 

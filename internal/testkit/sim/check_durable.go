@@ -13,8 +13,10 @@ type durabilityChecker struct{ *facts }
 func (c durabilityChecker) observe(e event) {
 	switch e := e.(type) {
 	case answered:
-		c.checkDurable(e.by, e.attempt.operation, e.result)
-		c.checkFound(e.by, e.attempt.operation, e.result)
+		c.verify(func() {
+			c.checkDurable(e.by, e.attempt.operation, e.result)
+			c.checkFound(e.by, e.attempt.operation, e.result)
+		})
 	case watched:
 		c.checkDurable(e.at, &operation{key: e.key}, &core.Result{Set: e.set})
 	case written:
@@ -72,8 +74,18 @@ func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result
 	if r.Outcome == core.Written && isReduced(r) {
 		need = r.Acknowledged
 	}
-	for _, l := range p.view.Layouts.Live {
+	layouts := p.view.Layouts.Live
+	if p.view.VotersLost { // its layouts may be of any age, and prove nothing
+		layouts = c.datacentres[p.home].layouts
+	}
+	for _, l := range layouts {
 		need = min(need, l.OwnerCount())
+	}
+	for _, v := range viewsWithoutVoters(c.nodes, p, o) {
+		mayWrite := !o.strict && (!knowsTooFewMembers(v, o) || c.plan.MinW > 0)
+		if owners := v.ReadLayout().OwnerCount(); c.excusedIf(mayWrite && owners < need, outdatedLayout) {
+			need = owners
+		}
 	}
 	return need
 }

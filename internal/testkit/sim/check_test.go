@@ -415,13 +415,21 @@ func TestRemovalBesideLostDisk(t *testing.T) {
 }
 
 func TestRemovedOwnersOfGuardedKeys(t *testing.T) {
-	layouts := []*ring.Layout{newStory(t).layout}
+	s := newStory(t)
+	layouts := []*ring.Layout{s.layout}
 	disks := []decision.Disk{{Node: "n1", Instance: 1}, {Node: "n2", Instance: 2}}
-	if lacksMajority(decision.NewGroup(layouts, disks)) {
+	for i, d := range disks {
+		s.w.nodes[i].view = &core.View{Acceptor: d.Instance}
+	}
+	if s.w.lacksMajority(decision.NewGroup(layouts, disks)) {
 		t.Error("two of three owners count as no majority")
 	}
-	if !lacksMajority(decision.NewGroup(layouts, disks[:1])) {
+	if !s.w.lacksMajority(decision.NewGroup(layouts, disks[:1])) {
 		t.Error("one of three owners counts as a majority")
+	}
+	s.w.nodes[1].view.Acceptor = 3
+	if !s.w.lacksMajority(decision.NewGroup(layouts, disks)) {
+		t.Error("a disk that was replaced counts for the majority")
 	}
 }
 

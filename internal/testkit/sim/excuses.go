@@ -17,6 +17,7 @@ const (
 	evicted
 	ttlOfOldRelease
 	allDisksLost
+	outdatedLayout
 	recentCopy
 	oldDisk
 	smallQuorumMoved
@@ -24,6 +25,7 @@ const (
 	clocksDiffer
 	readerClock
 	writerClock
+	mostClocksWrong
 	guardedOfOldRelease
 	voteOfOldRelease
 	lossAccepted
@@ -75,6 +77,10 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"all-disks-lost", "a write", "once no disk has it",
 			"The value is lost if all nodes that stored it lose their disks before they copy it.",
 		},
+		outdatedLayout: {
+			"outdated-layout", "a sloppy write", "if its coordinator has found all voters lost, and has a layout with fewer than W owners",
+			"A sloppy write then has only as many copies as that layout has owners, which may be one.",
+		},
 		recentCopy: {
 			"recent-copy", "a write that a restored disk lacks, or that its layout has placed", "until all owners have it again, or the node has its newest layout again",
 			"After a node has started from a snapshot of its disk, a strict read can miss the writes that the snapshot lacks, and those that the node accepts by the snapshot's layout, until all owners have them.",
@@ -102,6 +108,10 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		writerClock: {
 			"writer-clock", "a key with a TTL", "once a node has changed it that could not compare its wrong clock",
 			"A node that reaches no peer in these 10 s stays writable, and its writes set and apply TTLs by its own clock, even if that clock is wrong.",
+		},
+		mostClocksWrong: {
+			"most-clocks-wrong", "a key with a TTL", "once a node with a wrong clock has changed it while most clocks that it reached were wrong",
+			"If more than half of the clocks that a node reaches are wrong, keys expire by the wrong clocks.",
 		},
 		guardedOfOldRelease: {
 			"guarded-of-old-release", "guarded values with a TTL", "if they were written with the format of release 0.3",

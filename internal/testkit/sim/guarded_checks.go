@@ -172,7 +172,7 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	w := g.w
 	g.stats.Answers++
 	stable := g.disks.changed+10*time.Second < call.began && p.view != nil && p.view.Guard != nil && !p.view.Guard.IsChanging()
-	if !stable || lacksMajority(p.view.Guard.Newest()) || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
+	if !stable || w.lacksMajority(p.view.Guard.Newest()) || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
 		return
 	}
 	if w.timeAfterWait(p, call.began, call.deadline-call.began) == 0 {
@@ -206,12 +206,15 @@ func bitsOfProcesses(all []*process) (set uint32) {
 }
 
 // lacksMajority reports whether too few owners of some partition have a disk to form a majority. A node that is removed during a
-// layout change stays an owner, but has no disk.
-func lacksMajority(g *decision.Group) bool {
+// layout change stays an owner, but has no disk. A lost disk stays in the guard until the members decide on the next one, which
+// needs an operator if too many are lost.
+func (w *facts) lacksMajority(g *decision.Group) bool {
 	for p := range ring.Partition(g.Layouts[0].Partitions()) {
 		withDisk := 0
 		for _, d := range g.Owners(p) {
-			if d.Instance != 0 {
+			owner := w.nodes[peerIndex(d.Node)]
+			isReplaced := owner.view != nil && owner.view.Acceptor != d.Instance
+			if d.Instance != 0 && !isReplaced {
 				withDisk++
 			}
 		}

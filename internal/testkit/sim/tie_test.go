@@ -37,3 +37,22 @@ func TestCartSurvivesTiedClocks(t *testing.T) {
 		t.Error(v)
 	}
 }
+
+// Two nodes of eu are cut off from all others, and their clocks are behind by different amounts. They take each other for the two
+// halves of a tie, and add an item to a cart that has expired.
+func TestMostClocksWrongIsExcused(t *testing.T) {
+	s := newCart(t)
+	s.put(s.eu, "tea")
+	s.expire(s.eu, 10*time.Second)
+	const length = 2 * time.Minute
+	s.inject(Fault{Kind: Skew, Nodes: 1 << 0, By: -11 * time.Minute, For: length})
+	s.inject(Fault{Kind: Skew, Nodes: 1 << 2, By: -8 * time.Minute, For: length})
+	s.inject(Fault{Kind: Halves, Nodes: 1<<0 | 1<<2, For: length})
+	s.runUntil(s.now + time.Minute)
+	s.put(s.eu, "jam")
+	s.runUntil(s.now + length)
+	s.checkEnd()
+	if n := s.report.Stats.Excuses[mostClocksWrong]; n == 0 || s.report.Failed() {
+		t.Errorf("the excuse was needed %d times, and the violations are %v", n, s.report.Violations)
+	}
+}

@@ -22,8 +22,8 @@ type trouble struct {
 	link        [maxNodes][maxNodes]time.Duration // by sender and receiver
 	delays      []delay                           // of recent messages, oldest first
 	guardedLost int                               // messages for guarded keys that were lost or late so far
-	wrongClock  time.Duration                     // of any node
-	clockJumped time.Duration                     // the same, by any amount
+	wrongClock  [maxNodes]time.Duration           // until when each node has had one
+	clockJumped time.Duration                     // the same for any node, and by any amount
 	stops       [maxNodes]orderlyStop
 }
 
@@ -70,7 +70,7 @@ func (t *trouble) note(p *process) {
 		t.clockJumped = t.now
 	}
 	if p.skew.Abs() > core.MaxClockError/2 {
-		t.wrongClock = t.now
+		t.wrongClock[p.index] = t.now
 	}
 	serves := p.up && !p.stopping && p.joined && p.view != nil && !p.outsider && !p.drains()
 	if !serves || t.anyFault(func(f *Fault) bool { return f.hinders(p) }) {
@@ -81,6 +81,11 @@ func (t *trouble) note(p *process) {
 			t.link[p.index][q.index] = t.now
 		}
 	}
+}
+
+// hadWrongClock reports whether the clock of a node has been wrong after a time.
+func (t *trouble) hadWrongClock(p *process, since time.Duration) bool {
+	return p.skew.Abs() > core.MaxClockError/2 || t.wrongClock[p.index] > max(0, since)
 }
 
 func (t *trouble) anyFault(holds func(*Fault) bool) bool {

@@ -122,6 +122,10 @@ func (t *watcher) disturbed(c core.Cursor) core.Cursor {
 	if len(c.Sources) < 2 || !t.w.hasAgreed(core.FormatRounds) || len(c.Sources[0].Differs) > 0 {
 		return c
 	}
+	if t.watch.Resumes {
+		// The standbys of this cursor say which rows the watcher may have got since in an older state. Without them it is not valid.
+		return c
+	}
 	c.Sources = slices.Clone(c.Sources)
 	i := 1 + t.rng.IntN(len(c.Sources)-1)
 	switch s, kind := &c.Sources[i], t.rng.IntN(4); {
