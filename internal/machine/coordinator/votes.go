@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
@@ -69,9 +70,14 @@ func (r *request) layouts() []*ring.Layout {
 	return all
 }
 
-// lacksConfirmedOwners reports whether a strict write must be refused because only new disks would store it.
+// lacksConfirmedOwners reports whether a write must be refused because only new disks would store it.
 func (r *request) lacksConfirmedOwners() bool {
-	return !r.rule.Sloppy && !r.c.view.MayWriteStrictlyUnfilled(r.c.config.W, r.Options.W) && !r.c.local.IsFilled(r.partition)
+	v, w := r.c.view, r.c.config.W
+	allowed := v.MayWriteStrictlyUnfilled(w, r.Options.W)
+	if r.rule.Sloppy {
+		allowed = v.MayWriteSloppilyUnfilled(w, cmp.Or(r.Options.W, r.rule.Least))
+	}
+	return !allowed && !r.c.local.IsFilled(r.partition)
 }
 
 // stateOf returns how far the part of an owner is, this node included.

@@ -174,10 +174,20 @@ func (p *pull) needsHints(n id.Node) bool {
 		return false
 	case peer.Status != core.Dead:
 		return true
+	case p.awaitsAdoption(&peer):
+		return true
 	}
 	// If a copy is lost, the dead member may have the only other one (scenario refill-dead-fallback).
 	lost := p.refill || slices.ContainsFunc(p.from.Owners(p.partition), p.isRemoved) || p.replacesRefill()
 	return lost && p.from.Has(n)
+}
+
+// awaitsAdoption reports whether a pull for a layout change must wait until an old owner knows of that change.
+func (p *pull) awaitsAdoption(peer *core.Peer) bool {
+	// The owners that were read refuse the old layout, but forget that if they lose their disks. This owner and such a new disk could
+	// then acknowledge a write that the finished copy lacks (scenario absent-owner). The change waits for this owner anyway, unless it
+	// is not in the next layout.
+	return !p.gain.IsZero() && peer.Behind && p.from.Owns(peer.ID, p.partition) && p.view.Layouts.Newest().Has(peer.ID)
 }
 
 // replacesRefill reports whether a pull takes its partition from an owner that is not filled.

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,7 +20,7 @@ func (m *Machine) View() *core.View {
 	if !m.mayServe() {
 		return nil
 	}
-	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, t.Revision.OtherLine, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.admission.revision, m.drain.revision) {
+	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, t.Revision.OtherLine, m.health.Revision, r.Revision.Members, r.Revision.Copies, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.admission.revision, m.drain.revision) {
 		return nil
 	}
 	v := &core.View{
@@ -78,6 +79,9 @@ func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
 	v.SameZone = p.Record.Zone == m.roster.Self.Zone && p.Record.Datacentre == m.roster.Self.Datacentre
 	v.Filling, v.Answered = p.Record.Fill.IsFilling(), m.disk.HasAnswered(v.ID)
+	if layouts := &m.topology.Published; layouts.Phase == core.PhaseCopy {
+		v.Behind = p.Record.Stamp.Older(layouts.Stamp())
+	}
 	if m.guarding.Published.Guard != nil && !p.Record.Stamp.IsZero() { // a stored record lacks Renewed
 		v.Acceptor = p.Record.Acceptor().Instance
 	}
@@ -117,6 +121,7 @@ func (m *Machine) Status() core.ClusterStatus {
 	if newest := m.topology.Published.Newest(); newest != nil {
 		s.Replicas = newest.Replicas()
 		s.Quorums = ring.Quorums{R: newest.ReadQuorum(m.cfg.R), W: newest.WriteQuorum(m.cfg.W)}
+		s.WantedW = cmp.Or(newest.Quorums().W, m.cfg.W)
 		s.UnderReplicated = newest.OwnerCount() < newest.Replicas()
 	}
 	sum := m.planner.Sum()

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -34,6 +35,18 @@ func (v *View) MayWriteStrictlyUnfilled(configuredW, chosenW int) bool {
 	// New disks have forgotten the later layouts, so none of them would refuse an outdated one. They would acknowledge
 	// the write, and a strict read of the real owners would miss it.
 	return v.MayRelyOnMembers() && !acknowledgesAlone
+}
+
+// MayWriteSloppilyUnfilled reports whether the disk may coordinate sloppy writes in partitions that are not filled. acceptedW is a
+// smaller W that the request or the settings accept, or 0.
+func (v *View) MayWriteSloppilyUnfilled(configuredW, acceptedW int) bool {
+	if v.MayRelyOnMembers() {
+		return true
+	}
+	// W counts as at most the number of owners, but this layout may be from when the cluster was smaller. The write would then be
+	// acknowledged with too few copies. With W members it is accepted all the same, because writes must stay possible while W nodes
+	// can be reached.
+	return len(v.Peers)+1 >= cmp.Or(acceptedW, v.ReadLayout().Quorums().W, configuredW)
 }
 
 // MayRelyOnMembers reports whether the node may assume that the cluster has no other members and owners than those in the view.

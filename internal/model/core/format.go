@@ -64,7 +64,7 @@ const (
 	// Published messages can have several parts.
 	FormatLines Format = 19
 
-	// FormatRestarts adds what nodes tell each other to recover from restarts in any order. All messages after release 0.7 share it.
+	// FormatRestarts adds what nodes tell each other to recover from restarts in any order. It is the format of release 0.8.
 	FormatRestarts Format = 20
 
 	// FormatNewest is the newest format that this node reads.

@@ -326,6 +326,7 @@ type Peer struct {
 	Status   Status
 	SameZone bool          // it has the datacentre and the zone of this node
 	Filling  bool          // see Fill.IsFilling
+	Behind   bool          // a layout change is in PhaseCopy, and its record does not show that it knows the next layout
 	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones
 	Avoided  bool          // it is running, but its Status is Dead because it is among View.Untrusted
 	P95      time.Duration // response times of recent requests; 0: not known
@@ -440,6 +441,8 @@ type ClusterStatus struct {
 	UnderReplicated bool
 	// Quorums are the R and W of requests that do not choose their own.
 	Quorums ring.Quorums
+	// WantedW is W before it is limited to the number of owners.
+	WantedW int
 	// Serving reports whether the node answers clients. Otherwise WaitsFor says what is
 	// missing.
 	Serving   bool

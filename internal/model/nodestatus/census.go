@@ -132,7 +132,8 @@ func (c *census) writes(p Policy) (all []spare) {
 			all = append(all, members(l, c.stores, need))
 		}
 	}
-	if c.st.VotersLost && (p.Strict || p.Each) { // new disks refuse such writes
+	knowsTooFew := len(c.st.Members) < reduce(c.st.WantedW, p.MinW)
+	if c.st.VotersLost && (p.Strict || p.Each || knowsTooFew) { // new disks refuse such writes
 		all = append(all, owners(c.st.Layouts.Reading(), c.filled, 1))
 	}
 	return all

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
 // newOutdatedStage forms a cluster of A and a spare node, which is switched off. The cluster grows to A, B and C, and gets x.
 // Then A starts with an empty disk, and reaches only the spare node.
-func newOutdatedStage(t *testing.T) *fillStage {
+func newOutdatedStage(t *testing.T, w int) *fillStage {
 	t.Helper()
 	plan := manualPlan(1, 4)
+	plan.W = w
 	plan.Initial = 2
 	plan.HasSpare = true
 	s := &fillStage{stage: stage{formCluster(plan, nil), t}, a: 0, b: 2, c: 3}
@@ -39,7 +41,7 @@ func newOutdatedStage(t *testing.T) *fillStage {
 // client that has written x.
 func outdatedRead(t *testing.T) string {
 	t.Helper()
-	s := newOutdatedStage(t)
+	s := newOutdatedStage(t, 2)
 	if code := s.get(s.a, true).Code; code != core.CodeQuorum {
 		return fmt.Sprintf("a strict read ends with %v", code)
 	}
@@ -53,10 +55,10 @@ func outdatedRead(t *testing.T) string {
 }
 
 // outdatedWrite: the new disk must not acknowledge a strict write alone, because a strict read of B and C would miss it. It takes
-// sloppy writes, which reach B and C later.
+// sloppy writes, because it reaches W nodes. They have a single copy until they reach B and C, as the manual says.
 func outdatedWrite(t *testing.T) string {
 	t.Helper()
-	s := newOutdatedStage(t)
+	s := newOutdatedStage(t, 2)
 	for _, node := range []int{s.a, spareNode} {
 		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "strict", Strict: true}); code != core.CodeQuorum {
 			return fmt.Sprintf("a strict write ends with %v", code)
@@ -65,6 +67,27 @@ func outdatedWrite(t *testing.T) string {
 	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "sloppy"}); code != core.CodeOK {
 		return fmt.Sprintf("a sloppy write ends with %v", code)
 	}
+	if s.w.report.Stats.Excuses[outdatedLayout] == 0 {
+		return "the single copy needs no excuse"
+	}
+	return s.end()
+}
+
+// outdatedFewMembers: W is 3, and the new disk knows only the spare node. It must not acknowledge a sloppy write with one copy,
+// unless the client asks for that.
+func outdatedFewMembers(t *testing.T) string {
+	t.Helper()
+	s := newOutdatedStage(t, 3)
+	for _, node := range []int{s.a, spareNode} {
+		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y"}); code != core.CodeQuorum {
+			return fmt.Sprintf("a sloppy write ends with %v", code)
+		}
+	}
+	st := s.w.nodes[s.a].ctl.control.Status()
+	if nodestatus.AvailabilityOf(&st, nodestatus.Policy{}).Writes.Unavailable == 0 {
+		return "the status says that writes work"
+	}
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "z", Quorum: 1})
 	return s.end()
 }
 

@@ -23,6 +23,7 @@ func bystanderScenarios() []coretest.Scenario {
 		{Name: "replace-lost", Bug: "skip-dead-hints", Run: replaceLost},
 		{Name: "replace-unfilled", Bug: "replace-refill", Run: replaceUnfilled},
 		{Name: "disk-lost-in-change", Bug: "skip-beside-lost-copy", Run: diskLostInChange},
+		{Name: "absent-owner", Bug: "copy-without-absent", Run: absentOwner},
 		{Name: "dead-voters", Bug: "move-to-dead-voters", Run: deadVoters},
 	}
 }
@@ -46,10 +47,10 @@ func bystanderPlan() *Plan {
 
 func newBystanderStage(t *testing.T, plan *Plan) *bystanderStage {
 	t.Helper()
-	s := &bystanderStage{fillStage: newFillStage(t, plan), d: 6}
-	s.b, s.c = 0, 1
-	s.leave(s.d)
-	s.run(changeTime)
+	plan.HasSpare = true
+	plan.Zones[spareNode], plan.Zones[6] = plan.Zones[6], plan.Zones[spareNode]
+	s := &bystanderStage{fillStage: newFillStage(t, plan), d: spareNode}
+	s.b, s.c = 0, 6
 	l, zone := s.layouts().Newest(), []int{2, 3, 4, 5}
 	i := slices.IndexFunc(zone, func(n int) bool { return l.Owns(nodeID(n), l.Partition([]byte("k"))) })
 	s.a, s.f, s.g, s.h = zone[i], zone[(i+1)%4], zone[(i+2)%4], zone[(i+3)%4]
@@ -280,4 +281,62 @@ func deadVoters(t *testing.T) string {
 	s.w.start(s.w.nodes[dead[0]])
 	s.await("the end of the change", func() bool { return s.layouts().Phase == core.PhaseDone })
 	return s.end()
+}
+
+// newGrowingStage returns a cluster of A, B and C. When D starts, it takes k from A.
+func newGrowingStage(t *testing.T) *fillStage {
+	t.Helper()
+	plan := manualPlan(1, 4)
+	plan.Initial = 3
+	plan.Zones = []string{"c", "b", "a", "a"}
+	plan.Weights[3] = 100
+	s := newFillStage(t, plan)
+	s.c, s.b, s.a = 0, 1, 2
+	return s
+}
+
+func (s *fillStage) startD() {
+	s.t.Helper()
+	s.w.startNextNode()
+	s.run(changeTime)
+	if l := s.layouts(); l.Phase != core.PhaseCopy || l.Newest().Owns(nodeID(s.a), l.Newest().Partition([]byte("k"))) {
+		s.t.Fatalf("D does not copy k from A; the layout is %v", l.Stamp())
+	}
+}
+
+func (s *fillStage) awaitEndOfChange() {
+	s.t.Helper()
+	s.await("the end of the change", func() bool { return s.layouts().Phase == core.PhaseDone })
+}
+
+// absentOwner: B is off when D joins, so D can copy only from A and C. Then A gets an empty disk, and reaches only B. The two
+// acknowledge x by the old layout. A strict read of C and D must find x when the change has ended.
+func absentOwner(t *testing.T) string {
+	t.Helper()
+	s := newGrowingStage(t)
+	s.must(s.Kill(s.b))
+	s.startD()
+	s.isolate(true, s.a, s.b)
+	s.must(s.Start(s.b))
+	s.replace(s.a)
+	s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	s.run(2 * defaultRequest) // so that no retry reaches C
+	s.isolate(false, s.a, s.b)
+	s.awaitEndOfChange()
+	s.must(s.Kill(s.b))
+	if code := s.get(s.c, true).Code; code != core.CodeOK {
+		return fmt.Sprintf("a strict read ends with %v", code)
+	}
+	return s.end()
+}
+
+// TestChangeEndsWithoutOwnerThatKnowsIt kills B after it has adopted the next layout, and before D has copied.
+func TestChangeEndsWithoutOwnerThatKnowsIt(t *testing.T) {
+	s := newGrowingStage(t)
+	s.noPulls = true
+	s.startD()
+	s.must(s.Kill(s.b))
+	s.run(changeTime)
+	s.noPulls = false
+	s.awaitEndOfChange()
 }

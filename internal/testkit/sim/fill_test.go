@@ -42,6 +42,7 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "leave-beside-unfilled", Bug: "leave-beside-unfilled", Run: leaveBesideUnfilled},
 		{Name: "outdated-read", Bug: "fill-unadmitted", Run: outdatedRead},
 		{Name: "outdated-write", Bug: "write-without-voters", Run: outdatedWrite},
+		{Name: "outdated-few-members", Bug: "write-with-few-members", Run: outdatedFewMembers},
 		{Name: "unadmitted-write", Bug: "write-without-voters", Run: unadmittedWrite},
 		{Name: "unadmitted-small-write", Bug: "write-without-voters", Run: unadmittedSmallWrite},
 	}

@@ -412,7 +412,7 @@ func (w *world) setRemovedAside(p *process) {
 // an earlier cancellation, or if a datacentre still drains.
 func (w *crew) letJoin() {
 	leaves := func(o *operator) bool { return o.kind == Leave && o.state < opReturning }
-	if len(w.operators) == 0 || w.now < w.nextLetJoin || slices.ContainsFunc(w.operators, leaves) {
+	if w.now < w.nextLetJoin || slices.ContainsFunc(w.operators, leaves) {
 		return
 	}
 	for i, p := range w.nodes {

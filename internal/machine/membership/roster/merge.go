@@ -135,8 +135,9 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 		rec.HomeID != old.HomeID || rec.Zone != old.Zone || rec.Weight != old.Weight {
 		r.Revision.Members++
 	}
-	if rec.Fill.IsFilling() != old.Fill.IsFilling() {
-		r.Revision.Filling++
+	learntOfChange := rec.Stamp != old.Stamp && rec.Stamp.Phase == core.PhaseCopy
+	if rec.Fill.IsFilling() != old.Fill.IsFilling() || learntOfChange {
+		r.Revision.Copies++
 	}
 	if PersistentPart(rec) != PersistentPart(old) {
 		r.Revision.Stored++

@@ -58,7 +58,7 @@ type Revisions struct {
 	Records  uint64 // any record, also this node's own
 	Stored   uint64 // the cluster, or the fields of a peer's record that outlast a restart
 	Members  uint64 // who the peers are: process, address, state, datacentre, zone and weight
-	Filling  uint64 // which peers are not filled
+	Copies   uint64 // what copies depend on: which peers are not filled, and which know of a layout change
 	Identity uint64 // this node's cluster, datacentre and incarnation
 	News     uint64 // what peers must learn soon: this node's own record, and new members
 }

@@ -268,6 +268,12 @@
       after: lost :=
       code: lost = false
 
+- name: copy-without-absent
+  mistake: A new owner finishes its copy although an old owner does not know of the layout change.
+  edits:
+    - in: machine/handoff.pull.awaitsAdoption
+      start: return false
+
 - name: cursor-ahead
   mistake: The cursor of a pull is stored for a chunk that is not.
   edits:

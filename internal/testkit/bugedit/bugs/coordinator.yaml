@@ -235,6 +235,12 @@
     - in: machine/coordinator.request.lacksConfirmedOwners
       start: return false
 
+- name: write-with-few-members
+  mistake: A new disk without voters acknowledges sloppy writes although it knows fewer than W members.
+  edits:
+    - in: model/core.View.MayWriteSloppilyUnfilled
+      start: return true
+
 - name: pull-beside-old-vote
   mistake: A new disk copies while a request may still count the vote of the old one.
   edits:
