@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // TestAvailabilityIsJudgedBesideFaults lets a write fail in eu, because the test loses its messages unknown to the checker. That is a
@@ -67,6 +68,26 @@ func TestStaleReadAfterHandover(t *testing.T) {
 	}
 	s.w.manual = false // so that availability is judged
 	code := s.do(Request{Node: reader, Op: core.OpGet, Key: "k", Seen: true})
+	if n := s.w.report.Stats.Excuses[sessionStale]; code != core.CodeStale || n == 0 || len(s.Violations()) > 0 {
+		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
+	}
+}
+
+// TestStaleReadDuringRemoval removes the dead owner of a key shortly before the deadline of a read that searches for its value.
+func TestStaleReadDuringRemoval(t *testing.T) {
+	plan := manualPlan(1, 4)
+	plan.N, plan.R, plan.W = 2, 1, 1
+	plan.LayoutDelay = 10 * time.Second // a new layout would begin the search again
+	s := newFillStage(t, plan)
+	s.isolate(true, s.a)
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.must(s.Kill(s.a))
+	s.run(time.Minute)
+	s.After(defaultRequest*9/10, func() {
+		s.w.crew.askWithoutWaiting(s.w.nodes[s.b], &core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(s.a)}, Force: true})
+	})
+	s.w.manual = false // so that availability is judged
+	code := s.do(Request{Node: s.b, Op: core.OpGet, Key: "k", Seen: true})
 	if n := s.w.report.Stats.Excuses[sessionStale]; code != core.CodeStale || n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}

@@ -205,7 +205,8 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		lacksVoters := func(p *process) bool { // they are members that do not answer
 			return p.isIn(at.working) && slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool { return v.VotersLost })
 		}
-		mayMissMembers := anyFailed || anyNode(lacksVoters) && !c.hadTimeToRecover(a.began)
+		failed := func(q core.Peer) bool { return !c.nodes[peerIndex(q.ID)].isIn(at.working) } // even if it was removed during the search
+		mayMissMembers := anyFailed || slices.ContainsFunc(a.view.Peers, failed) || anyNode(lacksVoters) && !c.hadTimeToRecover(a.began)
 		// A working node may have handed its hint to an owner that does not work, before the search has asked it.
 		outOfReach := a.seenAt&at.working == 0 || o.seen != nil && c.holdersOfSeen(o)&at.working == 0
 		return c.excusedIf(outOfReach && mayMissMembers, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)

@@ -141,7 +141,7 @@ func (c durabilityChecker) checkKeptRemoved(p *process, kept *keptRecords) {
 	c.verify(func() {
 		c.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) {
 			for _, v := range set.Versions {
-				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !expiry.IsGone(set, int64(epoch+c.expiredBy())) {
+				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !expiry.IsGone(set, int64(epoch+c.expiredBy(k))) {
 					c.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
 				}
 			}

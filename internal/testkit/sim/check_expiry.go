@@ -30,7 +30,7 @@ func (c expiryChecker) checkExpiries(p *process, o *operation, r *core.Result) {
 		}
 		if !v.IsLive() && left > 0 {
 			c.verify(func() {
-				if m.expires > c.expiredBy() {
+				if m.expires > c.expiredBy(o.key) {
 					c.fail("expiry", "%v answers a get of %s without write %d, which ends in %v", p.id, o.key.key, m.write.number, left)
 				}
 			})

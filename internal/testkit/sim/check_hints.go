@@ -198,7 +198,7 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 	// An owner that has missed a delete removes a value that has expired beside the deleted one. The others keep it. An owner
 	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
-		set = expiry.WithoutExpired(set, int64(epoch+c.expiredBy())).Shape()
+		set = expiry.WithoutExpired(set, int64(epoch+c.expiredBy(k))).Shape()
 		set.Versions = slices.DeleteFunc(set.Versions, k.isOfRemovedLife)
 		return set
 	}

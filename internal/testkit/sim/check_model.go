@@ -127,7 +127,7 @@ func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel
 	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
 	wasEvicted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].evicted
 	return hasTTL && (c.excusedIf(wasEvicted, evicted) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease) ||
-		c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.mixed.mostClocksWrong, mostClocksWrong))
+		c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.misled, mostClocksWrong))
 }
 
 // describe lists a history, if the run has a trace.

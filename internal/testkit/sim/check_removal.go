@@ -56,9 +56,11 @@ func (c removalChecker) checkRemovedKey(p *process, v *core.View, k *keyHistory)
 		c.report.Stats.RemovedKeysUnderFaults++
 	}
 	c.trace.printf(c.now, "  %v removes %s: %v", p.id, k.key, set.Clock)
-	if !expiry.IsGone(set, int64(epoch+c.now)) {
-		c.fail("forgetting", "%v removes %s, which it owns and which still has values: %v", p.id, k.key, set.Clock)
-	}
+	c.verify(func() {
+		if !expiry.IsGone(set, int64(epoch+c.misledTime(k))) {
+			c.fail("forgetting", "%v removes %s, which it owns and which still has values: %v", p.id, k.key, set.Clock)
+		}
+	})
 	layouts := v.Layouts.Live
 	for i := range v.OtherDatacentres {
 		layouts = slices.Concat(layouts, v.OtherDatacentres[i].Layouts.Live)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -21,6 +22,8 @@ type Request struct {
 	Blind      bool // the write has no context
 	Overwrite  bool // the write has no context, and replaces what a quorum stores
 	Seen       bool // the get must cover the client's context
+
+	TTL time.Duration // of a put; 0: none
 }
 
 // Submit sends a request. done gets the result when the client has it, or has given up.
@@ -64,6 +67,9 @@ func (w *workload) addWrite(o *operation, r Request) {
 	}
 	wr.overwrite = r.Overwrite || wr.tombstone && wr.context == nil
 	o.write, o.options.W, o.options.WriteID, o.options.Overwrite = wr, r.Quorum, wr.id, wr.overwrite
+	if r.TTL != 0 {
+		o.options.Expires = expiresOf(w.now + r.TTL)
+	}
 	h.writes, h.byID[wr.id] = append(h.writes, wr), wr
 }
 

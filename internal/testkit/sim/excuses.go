@@ -110,7 +110,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"A node that reaches no peer in these 10 s stays writable, and its writes set and apply TTLs by its own clock, even if that clock is wrong.",
 		},
 		mostClocksWrong: {
-			"most-clocks-wrong", "a key with a TTL", "once a node with a wrong clock has changed it while most clocks that it reached were wrong",
+			"most-clocks-wrong", "a key with a TTL", "once a node with a wrong clock has changed or dropped it while most clocks that it reached were wrong",
 			"If more than half of the clocks that a node reaches are wrong, keys expire by the wrong clocks.",
 		},
 		guardedOfOldRelease: {

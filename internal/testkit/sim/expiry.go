@@ -49,8 +49,47 @@ func (m *mint) matches(v *version.Version) bool {
 	return m.sum == versionSum(v)
 }
 
-// expiredBy returns the latest expiry of a value that may have expired by the clock of a node that trusts it.
-func (w *facts) expiredBy() time.Duration { return w.now + w.clockError() }
+// expiredBy returns the latest expiry of a key's value that may have expired by the clock of a node that trusts it.
+func (w *facts) expiredBy(k *keyHistory) time.Duration {
+	return w.misledTime(k) + w.clockError()
+}
+
+// misledTime returns the present time, or a later one that most clocks have shown to a node which has changed the key.
+func (w *facts) misledTime(k *keyHistory) time.Duration {
+	if w.excusedIf(k.wrongWall > w.now, mostClocksWrong) {
+		return k.wrongWall
+	}
+	return w.now
+}
+
+// noteWrongClocks is called when a node changes its record of a key. It notes whether the node has a wrong clock, which it takes
+// for right or tied because most clocks that it reaches are wrong.
+func (w *facts) noteWrongClocks(p *process, v *core.View, k *keyHistory) {
+	if p.skew.Abs() <= core.MaxClockError {
+		return
+	}
+	now := core.Now{Wall: w.wall(p), Mono: w.mono(p)}
+	servesByClock := v.Clock.At(now) == core.ClockRight || !v.Clock.TieAt(now).IsZero()
+	if servesByClock && w.reachesMostlyWrongClocks(v) {
+		k.wrongWall = max(k.wrongWall, w.now+p.skew)
+		k.misled = true
+	}
+}
+
+// reachesMostlyWrongClocks reports whether more than half of the clocks are wrong that a node with a wrong clock compares: its own,
+// and those of the live peers in its view. A clock that was corrected lately still counts, because the node may not know that.
+func (w *facts) reachesMostlyWrongClocks(v *core.View) bool {
+	reached, wrong := 1, 1
+	for i := range v.Peers {
+		if peer := &v.Peers[i]; peer.Status == core.Alive {
+			reached++
+			if w.trouble.hadWrongClock(w.nodes[peerIndex(peer.ID)], w.now-clockComparison) {
+				wrong++
+			}
+		}
+	}
+	return 2*wrong > reached
+}
 
 // clockError returns how much too early or too late a value may expire.
 func (w *facts) clockError() time.Duration {
@@ -70,7 +109,7 @@ func (w *facts) notExpired(k *keyHistory, mints audit.Set) audit.Set {
 	if mints.IsEmpty() {
 		return nil
 	}
-	return mints.Minus(k.expired(w.expiredBy()))
+	return mints.Minus(k.expired(w.expiredBy(k)))
 }
 
 // readsByWrongClock reports whether a node may answer an operation by a wrong clock: it does not know that its clock is

@@ -66,6 +66,11 @@ type keyHistory struct {
 	removedLives   audit.Set // the mints of expired lives that a removal round has taken from a key that stays
 	livesRemovedAt time.Duration
 
+	// wrongWall is the latest wall time, less epoch, by which a node has changed the key while most clocks that it reached were wrong,
+	// its own included. misled says that there is such a time.
+	wrongWall time.Duration
+	misled    bool
+
 	mixed *mixedKey // nil: clients use only some commands
 
 	contexts    [8]*clientContext // the latest contexts that clients got, as a ring buffer
@@ -215,6 +220,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		return
 	}
 	h.records++
+	h.noteWrongClocks(p, l.view, k)
 	if withPlans && k.mixed != nil {
 		h.noteMixedRecord(p, l, k, &set)
 	}
@@ -249,6 +255,7 @@ func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 	if k == nil {
 		return
 	}
+	h.noteWrongClocks(p, l.view, k)
 	if core.IsHintKey(dataKey) {
 		h.emit(hintChanges{p, l, k, nil})
 		p.noteRecord(k, true, version.Siblings{})

@@ -24,8 +24,6 @@ type mixedKey struct {
 	oldFormat bool
 	// wrongClock is set if a node has written the key by a wrong clock that it could not compare with others.
 	wrongClock bool
-	// mostClocksWrong is set if a node has written the key by a wrong clock, while most clocks that it reached were wrong too.
-	mostClocksWrong bool
 }
 
 // drawCommands chooses how many operations use mixed keys. It has random numbers of its own, so that runs without them do
@@ -104,27 +102,9 @@ func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *versi
 		tooOld := l.view.Agreed < core.FormatLives || l.view.Agreed < core.FormatRounds && v.Kind != version.Value
 		k.mixed.oldFormat = k.mixed.oldFormat || tooOld
 		uncompared := l.view.Clock.At(core.Now{Wall: h.wall(p), Mono: h.mono(p)}) == core.ClockUnknown
-		if p.skew.Abs() > core.MaxClockError {
-			k.mixed.wrongClock = k.mixed.wrongClock || uncompared
-			k.mixed.mostClocksWrong = k.mixed.mostClocksWrong || h.reachesMostlyWrongClocks(l.view)
-		}
+		k.mixed.wrongClock = k.mixed.wrongClock || uncompared && p.skew.Abs() > core.MaxClockError
 	}
 	h.noteEvicted(p, k, set, isMinted)
-}
-
-// reachesMostlyWrongClocks reports whether more than half of the clocks are wrong that a node with a wrong clock compares: its own,
-// and those of the live peers in its view. A clock that was corrected lately still counts, because the node may not know that.
-func (w *facts) reachesMostlyWrongClocks(v *core.View) bool {
-	reached, wrong := 1, 1
-	for i := range v.Peers {
-		if peer := &v.Peers[i]; peer.Status == core.Alive {
-			reached++
-			if w.trouble.hadWrongClock(w.nodes[peerIndex(peer.ID)], w.now-clockComparison) {
-				wrong++
-			}
-		}
-	}
-	return 2*wrong > reached
 }
 
 // noteEvicted marks the writes whose content a record lacks for one of the documented reasons: the node is nearly full, or
