@@ -96,7 +96,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		// Changes may come all the time, and a second version would replace those that have seen the first one.
 		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
-		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.At(now) == core.ClockRight, Known: r.found.merged,
+		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
 		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatRounds, Hides: agreed >= core.FormatRounds,
 		FreshStarts: agreed >= core.FormatRestarts,
 		Write: version.Write{

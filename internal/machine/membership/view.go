@@ -109,7 +109,7 @@ func (m *Machine) Status() core.ClusterStatus {
 		Mono:             m.now,
 
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
-		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied,
+		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied, ClockDisputed: m.health.Clock.Disputed,
 	}
 	s.VotersLost = m.voting.VotersLost()
 	s.OtherLine = m.topology.OtherLine()

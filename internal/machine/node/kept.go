@@ -21,7 +21,7 @@ func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wal
 	l := st.Layouts.Reading()
 	filled := !st.Member(st.Self).Fill.IsFilling()
 	expiredBy := int64(0)
-	if st.Clock == core.ClockRight {
+	if st.Clock == core.ClockRight && !st.ClockDisputed {
 		expiredBy = int64(wall - core.MaxClockError)
 	}
 	err := eachUncovered(store, d, func(key []byte, r *replica.KeptRecord) error {

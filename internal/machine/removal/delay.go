@@ -75,7 +75,7 @@ func (rm *Remover) usualDelay() time.Duration { return rm.config.Interval + 2*rm
 
 // checkOverdue looks for the oldest key of a partition that a healthy cluster would have removed.
 func (rm *Remover) checkOverdue(now core.Now, p *partition, out *core.Out) {
-	if rm.view.Clock.At(now) != core.ClockRight {
+	if !rm.view.Clock.MayDestroyAt(now) {
 		return
 	}
 	usual := rm.usualDelay()

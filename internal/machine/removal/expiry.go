@@ -118,7 +118,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
 	case x.records.BuildsDue():
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
-	case x.clock.At(now) != core.ClockRight:
+	case !x.clock.MayDestroyAt(now):
 		x.pause = now.Mono + clockPause
 	case x.records.NextExpiry() <= until:
 		x.drop(now, x.planDrop(until, now), out)

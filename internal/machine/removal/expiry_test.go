@@ -15,6 +15,7 @@ import (
 func expiryScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "expired-by-one-clock", Bug: "forget-by-one-clock", Run: expiredByOneClock},
+		{Name: "corrected-clocks", Bug: "expire-by-former-clock", Run: correctedClocks},
 		{Name: "dropped-too-early", Bug: "drop-at-end", Run: droppedTooEarly},
 	}
 }
@@ -44,6 +45,31 @@ func expiredByOneClock(t *testing.T) string {
 		if len(c.read(m).Live()) != 1 {
 			return fmt.Sprintf("%s has removed a value that has not ended", m.id)
 		}
+	}
+	return ""
+}
+
+// correctedClocks: the clocks of all members are hours ahead while they remove a key. A counter is written after they were corrected.
+func correctedClocks(t *testing.T) string {
+	t.Helper()
+	c := newCluster(t)
+	setClocks := func(skew time.Duration) {
+		for _, m := range c.members {
+			m.skew = skew
+		}
+		c.view()
+	}
+	setClocks(3 * time.Hour)
+	c.store(c.expiring(0, time.Second), c.owners...)
+	c.run(2 * removalTime)
+	if !c.read(c.owners[0]).IsEmpty() {
+		t.Fatal("no round has run by the wrong clocks")
+	}
+	setClocks(0)
+	c.changeAtOwners(increment(), 2*time.Hour)
+	c.run(2 * removalTime)
+	if c.holders() != "ooo" {
+		return "the owners have removed a counter that has not expired"
 	}
 	return ""
 }

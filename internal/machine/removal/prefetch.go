@@ -14,7 +14,7 @@ func (x *Expiry) prefetch(now core.Now) core.Prefetch {
 		return x.records.PrefetchBuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes})
 	case x.records.BuildsDue():
 		return x.records.PrefetchBuildDue(limit)
-	case x.clock.At(now) != core.ClockRight:
+	case !x.clock.MayDestroyAt(now):
 	case x.records.NextExpiry() <= until:
 		d := x.planDrop(until, now)
 		x.prefetched = &d

@@ -257,7 +257,12 @@ func digestOf(set version.Siblings) uint64 { return xxhash.Sum64(set.Shape().App
 func (rm *Remover) expiredBy(now core.Now) int64 {
 	// Each owner goes by its own clock, and the time stays as it was while that clock may be wrong. Otherwise one node
 	// whose clock is ahead could make all owners remove a key that has not expired (scenario expired-by-one-clock).
-	if rm.view.Clock.At(now) == core.ClockRight {
+	if rm.view.Clock.MayDestroyAt(now) {
+		if rm.expired > int64(now.Wall) {
+			// The clock was ahead, and has been corrected. By its former time, the counters, sets and maps that clients write from now
+			// on would be removed long before they expire (scenario corrected-clocks).
+			rm.expired = 0
+		}
 		rm.expired = max(rm.expired, int64(now.Wall-core.MaxClockError))
 	}
 	return rm.expired

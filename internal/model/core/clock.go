@@ -47,6 +47,8 @@ type Clock struct {
 	// Tied is set for a wrong clock that half of the members share, so that nobody can tell which half is right. Offset is then
 	// the difference from the other half. The node destroys nothing by its clock, but serves what both halves agree on.
 	Tied bool
+	// Disputed is set for a right clock that is only the median of clocks which differ: at most half of them have its time.
+	Disputed bool
 }
 
 // At returns the state at a time. If the wall clock was set since the comparison, nothing is known
@@ -56,6 +58,13 @@ func (c Clock) At(now Now) ClockState {
 		return ClockUnknown
 	}
 	return c.State
+}
+
+// MayDestroyAt reports whether the node may destroy what has expired by its clock.
+func (c Clock) MayDestroyAt(now Now) bool {
+	// A disputed clock is the best guess, which is enough to serve by. But it may lie between a right clock and a worse one, and
+	// destroyed data does not come back when the clocks are corrected.
+	return c.At(now) == ClockRight && !c.Disputed
 }
 
 // TieAt returns the times of both halves of the members if the clock is tied, and otherwise the zero value.

@@ -477,6 +477,8 @@ type ClusterStatus struct {
 	Clock       ClockState
 	ClockOffset time.Duration
 	ClockTied   bool // see Clock.Tied
+	// ClockDisputed is as Clock.Disputed.
+	ClockDisputed bool
 }
 
 // Member returns a member, or nil if there is none with this ID.

@@ -15,6 +15,10 @@ func TestFillScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, fillScenarios())
 }
 
+func TestClockScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, clockScenarios())
+}
+
 func TestRowScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, slices.DeleteFunc(rowScenarios(), func(s coretest.Scenario) bool { return s.Bug == bug.None }))
 }

@@ -80,9 +80,10 @@ func (h *Monitor) JudgeClock(now core.Now) {
 		next.Offset = offset
 		next.Tied = h.halfSharesClock(now)
 	}
+	next.Disputed = next.State == core.ClockRight && !h.mostShareClock(now)
 	last := h.Clock
 	drift := max((next.Origin - last.Origin).Abs(), (next.Offset - last.Offset).Abs())
-	if next.State != last.State || next.Tied != last.Tied || drift > core.NormalClockError {
+	if next.State != last.State || next.Tied != last.Tied || next.Disputed != last.Disputed || drift > core.NormalClockError {
 		h.Clock = next
 		h.Revision++
 	}
@@ -134,6 +135,21 @@ func (h *Monitor) halfSharesClock(now core.Now) bool {
 		}
 	}
 	return leadOfAll >= 0 || leadOfRunning >= 0
+}
+
+// mostShareClock reports whether more than half of the known clocks of live members have this node's time, its own included.
+func (h *Monitor) mostShareClock(now core.Now) bool {
+	lead := 1 // clocks with this time minus the others
+	for _, p := range h.peers {
+		switch {
+		case p.Status != core.Alive || !p.clockKnown:
+		case p.hasSameClock(now):
+			lead++
+		default:
+			lead--
+		}
+	}
+	return lead > 0
 }
 
 // farthestMedian returns the median, and of two middle values the one that is farther from 0: if half of the

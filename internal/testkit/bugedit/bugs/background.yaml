@@ -188,6 +188,18 @@
     - in: machine/removal.keptFor
       start: return 0
 
+- name: expire-by-former-clock
+  mistake: Members go on removing keys by the latest time that their clocks have ever shown.
+  edits:
+    - in: machine/removal.Remover.expiredBy
+      skip: if rm.expired >
+
+- name: trust-median-clock
+  mistake: A node destroys expired data by a clock that most others do not share, because it is the median.
+  edits:
+    - in: model/core.Clock.MayDestroyAt
+      start: return c.At(now) == ClockRight
+
 - name: forget-by-one-clock
   mistake: Members confirm that a key has expired whatever their clocks say.
   search: {seeds: 40, checkers: [forgetting], first: [1]}
