@@ -55,8 +55,12 @@ func build(ctx context.Context, commit, program string) error {
 	if err != nil {
 		return err
 	}
-	if changed != "" {
-		return fmt.Errorf("a hunt tests a commit, but these files differ from %s; commit or stash them:\n%s", commit[:8], changed)
+	untracked, err := output(ctx, "git", "ls-files", "--others", "--exclude-standard", "--", "*.go")
+	if err != nil {
+		return err
+	}
+	if files := strings.Fields(changed + " " + untracked); len(files) > 0 {
+		return fmt.Errorf("a hunt tests a commit, but these files differ from %s; commit or stash them: %s", commit[:8], strings.Join(files, ", "))
 	}
 	fmt.Println("building", program)
 	unfinished := program + ".new"
