@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
 )
 
 const (
@@ -67,7 +69,7 @@ func build(ctx context.Context, commit, program string) error {
 	if _, err := output(ctx, "go", "test", "-c", "-vet=off", "-o", unfinished, "./internal/testkit/sim"); err != nil {
 		return err
 	}
-	return os.Rename(unfinished, program)
+	return safefile.Rename(unfinished, program)
 }
 
 // resolveCommit returns the full name of a commit.
