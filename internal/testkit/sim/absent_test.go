@@ -136,3 +136,27 @@ func TestRefillNeedsNoOperator(t *testing.T) {
 		}
 	}
 }
+
+// TestLayoutLostWithItsDisks: C is off while the layout changes, and then A and B lose their disks. No node can know of that change,
+// so the cluster goes on from the layout of C.
+func TestLayoutLostWithItsDisks(t *testing.T) {
+	s := newFillStage(t, manualPlan(1, 3))
+	changeLayout := func(limit int) {
+		s.commandAt(s.a, &core.Change{Kind: core.SetFallbacks, Fallbacks: limit})
+		s.run(changeTime)
+	}
+	s.w.mayLimit = true
+	s.must(s.Kill(s.c))
+	changeLayout(1)
+	s.must(s.Kill(s.a))
+	s.must(s.Kill(s.b))
+	s.must(s.Start(s.c))
+	s.replace(s.a)
+	s.replace(s.b)
+	s.run(changeTime)
+	changeLayout(2)
+	changeLayout(3)
+	if bad := s.end(); bad != "" {
+		t.Error(bad)
+	}
+}

@@ -289,9 +289,21 @@ func (w *world) replaceDisk(p *process, data table) {
 		p.lostDisk.newestStamp = p.stamp
 	}
 	p.stamp, p.lostDisk.planned = core.Stamp{}, false
+	w.forgetLostLayouts(p.home)
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
 	p.lostDisk.onOldCopy, p.lostDisk.hasSetAside = false, false
 	w.lossEvents++
+}
+
+// forgetLostLayouts forgets the layouts of a datacentre if each disk that has seen its reads move is lost. The remaining nodes cannot
+// know of that layout, and go on from an earlier one.
+func (w *facts) forgetLostLayouts(home int) {
+	dc := &w.datacentres[home]
+	moved := core.Stamp{Layout: dc.moved, Phase: core.PhaseMoved}
+	remembers := func(p *process) bool { return p.home == home && !p.stamp.Older(moved) }
+	if !dc.moved.IsZero() && !slices.ContainsFunc(w.nodes, remembers) {
+		dc.stamp, dc.moved = core.Stamp{}, ring.Name{}
+	}
 }
 
 // noteDiskLoss records what a lost disk covered and the new one does not. own is the clock of
