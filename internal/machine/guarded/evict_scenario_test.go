@@ -64,11 +64,13 @@ func cacheEvictsLocally(t *testing.T) string {
 	return c.mustRead("ca", missing)
 }
 
-// The eviction of x must wait for the transaction, which here is aborted and leaves x as it was.
+// The eviction of x must wait for the transaction, which here is aborted and leaves x as it was. Node b has missed the hold.
 func cacheEvictsHeld(t *testing.T) string {
 	c := newCache(t)
 	c.at("x").set("abc", value("1"))
-	c.begin(incrementBoth).before(core.CommitStep)
+	c.begin(incrementBoth).before(core.HoldStep).send(0)
+	c.Deliver(among("ac"))
+	c.Queue = nil
 	c.evictOnce("bac")
 	return c.mustHave("1", missing)
 }
