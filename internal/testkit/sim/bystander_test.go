@@ -190,14 +190,17 @@ func deadNewOwner(t *testing.T) string {
 	return s.checkBlocked("has not copied", s.d) + s.end()
 }
 
-// deadOwnerNewQuorums: B misses x and dies. R becomes 1, so B must copy x before it answers reads alone.
+// deadOwnerNewQuorums: B misses x. R becomes 1, so B must copy x before it answers reads alone, but it dies when the change has begun.
 func deadOwnerNewQuorums(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.cutPower(s.w.nodes[s.b])
-	s.put(s.a, true)
+	s.put(s.a, true, s.b)
+	s.noPulls = true
 	s.command(&core.Change{Kind: core.SetReplicas, Replicas: 3, Quorums: ring.Quorums{R: 1, W: 3}})
 	s.run(changeTime)
+	s.cutPower(s.w.nodes[s.b])
+	s.noPulls = false
+	s.run(2 * changeTime)
 	s.w.start(s.w.nodes[s.b])
 	s.run(changeTime)
 	if r := s.get(s.b, true); r.Code != core.CodeOK {

@@ -14,7 +14,7 @@
 
 - name: context-covers-unseen
   mistake: The context of a put is the whole stored clock, so it covers siblings that the client has not read.
-  search: {seeds: 10, checkers: [context, lost write]}
+  search: {seeds: 10, checkers: [context, lost write], first: [0, 1]}
   edits:
     - in: machine/replica.Replica.applyWrite
       replace: seen = context
@@ -73,7 +73,7 @@
 
 - name: two-hint-records
   mistake: A hint loses its siblings with one of its owners, and keeps its actor.
-  search: {seeds: 40, checkers: [equal dots], first: [25]}
+  search: {seeds: 40, checkers: [equal dots], first: [10]}
   edits:
     - in: machine/replica.Replica.reduceHint
       after: after.owners =
@@ -120,7 +120,7 @@
 
 - name: context-not-joined
   mistake: A write removes the versions that its context covers, but does not add the context to the clock.
-  search: {seeds: 20, checkers: [false sibling], first: [8]}
+  search: {seeds: 20, checkers: [false sibling]}
   edits:
     - in: machine/replica.mintVersion
       start: 'after, dot := set.Put(context, a, w); return version.Siblings{Clock: set.Clock.With(dot), Versions: after.Versions}, dot'
@@ -134,7 +134,7 @@
 
 - name: read-undurable
   mistake: A read returns versions that are not durable.
-  search: {seeds: 20, checkers: [durable], first: [2]}
+  search: {seeds: 20, checkers: [durable], first: [3]}
   edits:
     - in: machine/replica.Replica.readRecord
       before: return rec
