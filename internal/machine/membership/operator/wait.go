@@ -89,11 +89,13 @@ func (w *waits) copying(old, next *ring.Layout) {
 	if w.st.Decisions.Cancelled == next.Name() || w.st.Decisions.Moved == next.Name() {
 		return // the phase ends in a moment
 	}
+	// No copy ends before its old owners know the next layout. The live members only wait for the dead owner then.
+	copiesWait := slices.ContainsFunc(w.members(next), w.hasMissedChange)
 	for _, m := range w.members(next) {
 		if m.Fill.IsFilling() && layouts.WaitsForFilled(old, next, &w.st.Decisions) {
 			w.add(m, nodestatus.DescribeFilling(m)+", and no node may give its copies away until then", "has a new disk that is not filled")
 		}
-		if m.Synced != next.Name() {
+		if onlyWaits := copiesWait && m.Status == core.Alive; m.Synced != next.Name() && !onlyWaits {
 			w.unsynced(m)
 		}
 	}
@@ -104,6 +106,12 @@ func (w *waits) copying(old, next *ring.Layout) {
 	case !w.filling(old):
 		w.voting()
 	}
+}
+
+// hasMissedChange reports whether a member is dead, owns a moving partition, and is known to have an earlier layout.
+func (w *waits) hasMissedChange(m *core.MemberStatus) bool {
+	isBehind := !m.Stamp.IsZero() && m.Stamp.Older(w.st.Layouts.Stamp())
+	return m.Status == core.Dead && isBehind && w.st.Layouts.Live[0].Has(m.ID) && layouts.ChangeOf(w.st).Involves(m.ID)
 }
 
 // mayHaveHints is why a change that lacks a copy waits for a dead member.

@@ -78,6 +78,15 @@ func TestWaits(t *testing.T) {
 			},
 			[]core.Wait{{Node: "n1", Why: "it has copied 3 of 5 partitions"}, {Node: "n3", Why: "it does not answer, and has not copied its partitions"}},
 		},
+		"an owner has missed the change": {
+			copying,
+			func(st *core.ClusterStatus) {
+				leaves(st)
+				die(st, 2)
+				st.Members[2].Stamp = core.Stamp{Layout: four.Name(), Phase: core.PhaseDone}
+			},
+			[]core.Wait{{Node: "n3", Why: "it does not answer, and has not copied its partitions"}},
+		},
 		"a source of copies is missing": {
 			copying,
 			func(st *core.ClusterStatus) {
