@@ -92,3 +92,25 @@ func TestStaleReadDuringRemoval(t *testing.T) {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}
 }
+
+// TestSearchMayTimeOut gives the checker a timeout of a read whose client's version is only on a node that does not work.
+func TestSearchMayTimeOut(t *testing.T) {
+	plan := manualPlan(1, 3)
+	plan.N, plan.R, plan.W = 2, 1, 1
+	s := newFillStage(t, plan)
+	s.isolate(true, s.a)
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.w.plan.Faults = []Fault{{Kind: Misjudge, Nodes: 1 << s.a}} // so the checker knows that A does not work
+	s.w.activeFaults = []int{0}
+	s.w.manual = false // so that availability is judged
+	o := &operation{client: s.w.clients[1], key: s.w.history.byKey["k"], op: core.OpGet, r: 1, timeout: defaultRequest}
+	o.seen = o.client.contexts[o.key.index]
+	reader := s.w.nodes[s.b]
+	a := s.w.load.newAttempt(o, reader, s.w.now)
+	a.view, a.seenAt = reader.view, s.w.holdersOfSeen(o)
+	s.run(defaultRequest)
+	availabilityChecker{s.w.facts}.checkAvailable(reader, a, &core.Result{Code: core.CodeTimeout})
+	if n := s.w.report.Stats.Excuses[sessionStale]; n == 0 || len(s.Violations()) > 0 {
+		t.Errorf("the excuse was needed %d times, and the violations are %v", n, s.Violations())
+	}
+}

@@ -200,6 +200,11 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 	anyNode := func(holds func(*process) bool) bool { return slices.ContainsFunc(c.nodes, holds) }
 	anyFailed := at.members&^at.working != 0
 	switch code {
+	case core.CodeTimeout:
+		// The failed node may answer so late in the search that the read has no time left to end.
+		if c.excusedIf(o.write == nil && o.seen != nil && a.seenAt&at.working == 0 && anyFailed, sessionStale) {
+			return true
+		}
 	case core.CodeStale:
 		keeps := func(p *process) bool { return p.lostDisk.keptAt > recently && keepsPartition(p.lostDisk.lastKept, at) }
 		lacksVoters := func(p *process) bool { // they are members that do not answer
