@@ -25,7 +25,8 @@ import (
 // crew runs the operators.
 type crew struct {
 	*world
-	nextLetJoin time.Duration // when letJoin may act again
+	nextLetJoin  time.Duration // when letJoin may act again
+	letJoinPause time.Duration // after the latest request of letJoin
 }
 
 // operator carries out one fault of the kinds Leave, Remove, Cancel, Divide, Limit, Lose and Swap.
@@ -408,6 +409,9 @@ func (w *world) setRemovedAside(p *process) {
 	w.start(p)
 }
 
+// maxLetJoinPause is the longest time between two requests of letJoin.
+const maxLetJoinPause = 2 * time.Minute
+
 // letJoin asks a member to cancel once more if nodes that joined have no partitions because of
 // an earlier cancellation, or if a datacentre still drains.
 func (w *crew) letJoin() {
@@ -417,7 +421,10 @@ func (w *crew) letJoin() {
 	}
 	for i, p := range w.nodes {
 		if first := i == 0 || w.crossesLink(0, i); first && p.up && p.ctl != nil && (len(p.ctl.control.Status().Decisions.Leaving) > 0 || p.drains()) {
-			w.nextLetJoin = w.now + 5*operatorPause
+			// The pause must outlast a layout change in the end. Otherwise each request would let one node join, and cancel the
+			// join of another.
+			w.letJoinPause = min(max(5*operatorPause, 2*w.letJoinPause), maxLetJoinPause)
+			w.nextLetJoin = w.now + w.letJoinPause
 			w.operators = append(w.operators, &operator{kind: Cancel, state: opDone})
 			w.askChange(&operator{index: len(w.operators) - 1, kind: Cancel, datacentre: w.datacentre(p.id)})
 			return
