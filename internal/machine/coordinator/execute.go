@@ -51,7 +51,8 @@ type execution struct {
 	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
 	begun, ended bool
 	result       core.Result
-	// beginBy is that of the attempt which has begun. All tries for one request of a client have the same.
+	// attempt is the one that has begun, and beginBy is its BeginBy. All tries for one request of a client have the same BeginBy.
+	attempt uint32
 	beginBy time.Duration
 	// retry is the forward of a later request of the client that has arrived while the write was running, or nil.
 	retry *core.Envelope
@@ -60,8 +61,17 @@ type execution struct {
 // isRetriedBy reports whether the execution has failed, and m is for a later request of the client.
 func (x *execution) isRetriedBy(m *core.Forward) bool {
 	failed := x.ended && x.result.Outcome != core.Written
-	later := m.BeginBy > x.beginBy && m.Attempt > x.refused
+	later := x.precedes(m) && m.Attempt > x.refused
 	return failed && later && m.Options.Repeat != core.NoRepeat
+}
+
+// precedes reports whether m is for a later request of the client than the attempt that has begun.
+func (x *execution) precedes(m *core.Forward) bool {
+	if m.BeginBy < x.beginBy {
+		// The sender only estimates this node's clock, so a later request may have an earlier limit.
+		return m.Attempt > x.attempt
+	}
+	return m.BeginBy > x.beginBy
 }
 
 // retention says when an execution may be forgotten. If the execution's until is later than at, it has another retention.
@@ -176,14 +186,14 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 	case isAnswered:
 		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result, Clock: now.Mono}))
 	case isUnderWay:
-		if m.BeginBy > x.beginBy {
+		if x.precedes(m) {
 			x.retry = e
 		}
 	case m.Attempt <= x.refused:
 		// This is a copy of a try that was refused.
 	default:
 		x.begun = true
-		x.beginBy = m.BeginBy
+		x.attempt, x.beginBy = m.Attempt, m.BeginBy
 		if why := c.execute(now, e, key, stale, out); why != 0 {
 			c.executed.refuse(key, m.Attempt)
 			c.refuse(now, e, why, out)

@@ -344,6 +344,34 @@ func TestRetryOfAFailedForwardIsExecuted(t *testing.T) {
 	}
 }
 
+// The sender only estimates this node's clock, so the BeginBy of a retry may be earlier than that of the write which has failed.
+// The retry must not get the result of that write.
+func TestRetryWithAnEarlierLimitIsExecuted(t *testing.T) {
+	b := newBench(t, "a", 3)
+	first := b.forwardOf()
+	first.Timeout = 100 * ms
+	first.Options.Repeat = core.RepeatNamed
+	b.forward(first, 2)
+	b.commit()
+	b.pass(first.Timeout)
+
+	other := first
+	other.BeginBy -= 2 * ms
+	b.forward(other, 1)
+	b.forward(first, 3)
+	if n := b.counters().Executed; n != 1 {
+		t.Fatalf("an earlier request and a further try of the same request make %d executions", n)
+	}
+
+	retry := first
+	retry.BeginBy -= ms
+	b.forward(retry, 4)
+	b.forward(retry, 4)
+	if n := b.counters().Executed; n != 2 {
+		t.Fatalf("the write and its retry are executed %d times", n)
+	}
+}
+
 func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.forward(b.forwardOf(), 1)
