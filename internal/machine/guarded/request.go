@@ -179,7 +179,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 	}
 	r.needsClock, c.waiting = c, append(c.waiting, r)
 	c.ping(now, r.key, out)
-	m.wakeAt(&r.ticket, min(now.Mono+r.patience(to), r.Deadline))
+	m.wakeAt(&r.ticket, min(now.Mono+r.patience(now, to), r.Deadline))
 }
 
 func (r *request) message() *core.Propose {
@@ -194,7 +194,7 @@ func (r *request) message() *core.Propose {
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
 func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	invariant.Check(!r.Op.IsWrite() || c.knowsClock(now), "a write is forwarded only with a limit on the receiver's clock")
-	m, message, due := r.m, r.message(), now.Mono+r.patience(c.node)
+	m, message, due := r.m, r.message(), now.Mono+r.patience(now, c.node)
 	if r.needsClock = nil; r.Op.IsWrite() {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
@@ -207,11 +207,27 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 }
 
 // patience returns for how long the request waits for a peer.
-func (r *request) patience(n id.Node) time.Duration {
+func (r *request) patience(now core.Now, n id.Node) time.Duration {
 	peer, _ := r.m.view.Peer(n)
+	work := min(max(minPatience, 3*r.m.usual), maxPatience) + peercall.Transfer(r.Size(), 0)
 	// Even a proposer in this datacentre waits for distant owners. If the request went on too early, two proposers would compete.
 	trips := peer.Trip + tripsPerRequest*r.m.longestTrip(r.partition)
-	return min(max(minPatience, 3*r.m.usual), maxPatience) + trips + peercall.Transfer(r.Size(), 0)
+	half := (r.Deadline - now.Mono) / 2
+	if work+trips > half && r.m.hasNearMajority(r.partition, n, half/tripsPerRequest) {
+		// One distant or cut-off owner must not use up the request's time, if the other owners can decide in the rest of it.
+		return max(work, half)
+	}
+	return work + trips
+}
+
+// hasNearMajority reports whether a majority of a partition's owners is within a round trip of this node, not counting one peer.
+func (m *Machine) hasNearMajority(p ring.Partition, except id.Node, trip time.Duration) bool {
+	owners := m.ownersOf(p)
+	near := countFunc(owners, func(n id.Node) bool {
+		peer, reached := m.reach(n)
+		return n != except && reached && peer.Trip <= trip
+	})
+	return 2*near > len(owners)
 }
 
 // noteAnswer notes that a node will not begin one of the writes that it was sent.

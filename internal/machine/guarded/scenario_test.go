@@ -64,6 +64,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "turn-of-dead-owner", Bug: "turn-of-dead-owner", Run: turnOfDeadOwner},
 		{Name: "background-competes", Bug: "background-competes", Run: backgroundCompetes},
 		{Name: "pause-below-round", Bug: "pause-below-round", Run: pauseBelowRound},
+		{Name: "wait-for-distant-owner", Bug: "wait-for-distant-owner", Run: waitForDistantOwner},
 	}
 }
 
@@ -261,6 +262,27 @@ func (c *cluster) forward() (x *reply, first, second, third string) {
 	}
 	c.Deliver(among("abcd"))
 	return c.create("d", "x"), string(owners[0].Node), string(owners[1].Node), string(owners[2].Node)
+}
+
+// The first owner's last messages were seconds late, and then it was cut off. The other two owners are near.
+func waitForDistantOwner(t *testing.T) string {
+	c := newCluster(t, "abc")
+	owners := slices.Clone(c.nodes["a"].ownersOf(0))
+	distant, asked, near := owners[0], owners[1], string(owners[1]+owners[2])
+	c.judge(asked, "abc", core.Alive)
+	c.setView(asked, func(v *core.View) {
+		for i := range v.Peers {
+			if v.Peers[i].ID == distant {
+				v.Peers[i].Trip = 2 * time.Second
+			}
+		}
+	})
+	read := c.submit(asked, &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	create := c.at("other").create(asked, "x")
+	if c.run(near, 3*time.Second); read.Code != core.CodeNotFound || !create.won() {
+		return fmt.Sprintf("a read ends with %v, and a write with %v", read.Code, create.Code)
+	}
+	return ""
 }
 
 func repeatedCreate(t *testing.T) string {

@@ -334,3 +334,9 @@
   edits:
     - in: machine/guarded.rounds.pauseLimit
       start: return lastPause
+
+- name: wait-for-distant-owner
+  mistake: A request waits for a distant owner until its deadline, although a majority is near.
+  edits:
+    - in: machine/guarded.Machine.hasNearMajority
+      start: return false
