@@ -51,8 +51,9 @@ type execution struct {
 	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
 	begun, ended bool
 	result       core.Result
-	// attempt is the one that has begun, and beginBy is its BeginBy. All tries for one request of a client have the same BeginBy.
+	// attempt is the number of the attempt that has begun.
 	attempt uint32
+	// beginBy is the BeginBy of that attempt. It is the same in all attempts for one request of a client.
 	beginBy time.Duration
 	// retry is the forward of a later request of the client that has arrived while the write was running, or nil.
 	retry *core.Envelope

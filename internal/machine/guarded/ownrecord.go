@@ -10,7 +10,7 @@ import (
 // round begins again afterwards.
 func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, ready bool) {
 	m := r.m
-	forClient := slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.done == nil })
+	forClient := slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.isBackground() })
 	slowDisk := out.PrefetchMode == core.PrefetchAll || out.PrefetchMode == core.PrefetchBackground && !forClient
 	var read core.Prefetch
 	if slowDisk && !r.prefetched && m.view.Guard.Owns(m.disk(), r.partition) {

@@ -43,8 +43,11 @@ type proposal struct {
 	lastTry  bool // one of its rounds has failed for lack of space
 }
 
+// isBackground reports whether background work waits for the proposal, and no client.
+func (p *proposal) isBackground() bool { return p.done != nil }
+
 // onlyReads reports whether a single question can answer the proposal.
-func (p *proposal) onlyReads() bool { return p.Write == nil && p.done == nil && !p.Step.CleansUp() }
+func (p *proposal) onlyReads() bool { return p.Write == nil && !p.isBackground() && !p.Step.CleansUp() }
 
 func (p *proposal) isPlainWrite() bool { return p.Write != nil && p.Step == nil }
 
@@ -164,7 +167,7 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 	invariant.Check(m.proposals > 0, "each proposal is answered once")
 	m.proposals--
 	switch {
-	case p.done != nil:
+	case p.isBackground():
 		p.code = a.Code
 		p.done(now, new(a.Value))
 	case p.request != nil:
@@ -229,7 +232,7 @@ func (r *rounds) cleans(own *vote) bool {
 	hasRecord := r.exists || own.promised != 0
 	return slices.ContainsFunc(r.waiting, func(p *proposal) bool {
 		addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists())
-		return p.done != nil || p.Step.CleansUp() || addsNothing
+		return p.isBackground() || p.Step.CleansUp() || addsNothing
 	})
 }
 
@@ -587,14 +590,13 @@ func (r *rounds) giveWay(now core.Now, out *core.Out) {
 	}
 	// The other proposer may have clients, whose requests would time out while the two outbid each other. Background work finds the
 	// key again in its next pass.
-	endsInBackground := func(p *proposal) bool {
-		if p.done != nil {
+	for _, p := range slices.Concat(r.running, r.waiting) {
+		if p.isBackground() {
 			r.m.answer(now, p, core.Proposed{Code: core.CodeOverloaded}, out)
 		}
-		return p.done != nil
 	}
-	r.running = slices.DeleteFunc(r.running, endsInBackground)
-	r.waiting = slices.DeleteFunc(r.waiting, endsInBackground)
+	r.running = slices.DeleteFunc(r.running, (*proposal).isBackground)
+	r.waiting = slices.DeleteFunc(r.waiting, (*proposal).isBackground)
 }
 
 func (r *rounds) wake(now core.Now, out *core.Out) {

@@ -81,7 +81,7 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 	r.running = nil
 	r.waiting = nil
 	for _, p := range proposals {
-		if p.done != nil || p.lastTry || p.needsSpace(stored) {
+		if p.isBackground() || p.lastTry || p.needsSpace(stored) {
 			r.m.answer(now, p, core.Proposed{Code: core.CodeStorageFull}, out)
 			continue
 		}
@@ -94,6 +94,6 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 // usesReserve reports whether full disks should accept the present round, whatever space it needs.
 func (r *rounds) usesReserve() bool {
 	// Background work can wait for space. A full owner that catches up would otherwise use up its reserve.
-	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return p.done == nil && p.code != core.CodeStorageFull })
+	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return !p.isBackground() && p.code != core.CodeStorageFull })
 	return r.needsFullDisk && clientWaits && r.m.view.Agreed >= core.FormatLines
 }

@@ -73,11 +73,12 @@ func sweepLimit() core.Limit { return core.Limit{Keys: sweepKeys, Bytes: sweepBy
 // and their size. After the last ones, s.after is zero.
 func (s *sweep) sweepRecords(now core.Now, out *core.Out) (read, found, bytes int) {
 	var keys []core.GuardedKey
+	turn := s.turn()
 	first, last := s.m.view.Guard.Range(s.partition)
 	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key core.GuardedKey, r record) {
 		read++
 		bytes += len(key.Data()) + len(r.state)
-		if s.isVoid(&r, out) || s.isDue(now, key, &r) {
+		if s.isVoid(&r, out) || s.isDue(now, key, &r, turn) {
 			keys = append(keys, key)
 		}
 	})
@@ -177,9 +178,8 @@ func (s *sweep) isVoid(r *record, out *core.Out) bool {
 	return votes && r.since != t.since || s.rank() < 0
 }
 
-// isDue reports whether this node should start a round for a record.
-func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record) bool {
-	turn := s.turn()
+// isDue reports whether this node should start a round for a record, which it leaves to other owners for a turn.
+func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record, turn time.Duration) bool {
 	found, _ := decodeState(r.state)
 	age := s.m.ageOf(now, r)
 	switch {
@@ -204,7 +204,7 @@ func (s *sweep) handleRecord(now core.Now, key core.GuardedKey, r *record, out *
 	case s.isVoid(r, out):
 		invariant.Require(!m.view.Guard.IsChanging(), "no record is removed while new owners copy")
 		m.removeRecord(key, r, out)
-	case !s.isDue(now, key, r):
+	case !s.isDue(now, key, r, s.turn()):
 	case found.hold != nil || len(found.receipts) > 0:
 		s.endTransactions(now, key, &found, out)
 	case s.reachesAllOwners() || found.value.Exists():

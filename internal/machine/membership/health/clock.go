@@ -123,33 +123,30 @@ func (h *Monitor) medianOffset(now core.Now, counts func(*Peer) bool) (offset ti
 // halfSharesClock reports whether at least half of the members have this node's time: of those that run, or of all by their
 // last answers. The second count keeps a datacentre serving while one of its nodes restarts.
 func (h *Monitor) halfSharesClock(now core.Now) bool {
-	leadOfAll, leadOfRunning := 1, 1 // members with this time minus the others
-	for _, p := range h.peers {
-		vote := -1
-		if p.clockKnown && p.hasSameClock(now) {
-			vote = 1
-		}
-		leadOfAll += vote
-		if p.Status != core.Dead {
-			leadOfRunning += vote
-		}
-	}
+	leadOfAll := h.clockLead(now, func(*Peer) bool { return true })
+	leadOfRunning := h.clockLead(now, func(p *Peer) bool { return p.Status != core.Dead })
 	return leadOfAll >= 0 || leadOfRunning >= 0
 }
 
 // mostShareClock reports whether more than half of the known clocks of live members have this node's time, its own included.
 func (h *Monitor) mostShareClock(now core.Now) bool {
-	lead := 1 // clocks with this time minus the others
+	return h.clockLead(now, func(p *Peer) bool { return p.Status == core.Alive && p.clockKnown }) > 0
+}
+
+// clockLead returns the number of members with this node's time, minus the number of the others. It includes this node, and the
+// peers for which counts returns true. An unknown clock counts as another time.
+func (h *Monitor) clockLead(now core.Now, counts func(*Peer) bool) int {
+	lead := 1
 	for _, p := range h.peers {
 		switch {
-		case p.Status != core.Alive || !p.clockKnown:
-		case p.hasSameClock(now):
+		case !counts(p):
+		case p.clockKnown && p.hasSameClock(now):
 			lead++
 		default:
 			lead--
 		}
 	}
-	return lead > 0
+	return lead
 }
 
 // farthestMedian returns the median, and of two middle values the one that is farther from 0: if half of the
