@@ -210,17 +210,27 @@ func TestAuditLog(t *testing.T) {
 		send("ops", "POST /v1/restore?replace=true", block)
 	}
 	send("ops", "POST /v1/layout/fallbacks?limit=1", nodehttp.Request{})
+	send("ops", "POST /v1/layout?replicas=1&r=1&w=1", nodehttp.Request{})
 
 	log := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(string(must(os.ReadFile(n.logFile))(t)), "CLIENT")
 	want := []string{
 		"audit=flush user=db2 address=CLIENT interface=redis database=2",
+		"audit=flush user=db2 address=CLIENT interface=redis database=2 outcome=done",
 		"audit=delete_prefix user=db1 address=CLIENT interface=http prefix=lock/ database=1",
 		"audit=backup user=ops address=CLIENT",
 		`audit=restore user=ops address=CLIENT interface=restore prefix="" replace=true`,
 		"audit=change user=ops address=CLIENT",
+		"audit=change user=ops address=CLIENT",
+		"audit=change user=ops address=CLIENT",
+		"audit=change user=ops address=CLIENT",
 	}
 	if got := regexp.MustCompile(`audit=.*`).FindAllString(log, -1); !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("the log is:\n%s", log)
+	}
+	for _, end := range []string{"fallbacks=1\n", "fallbacks=1 outcome=done\n", "r=1 w=1 copies=[]\n", "r=1 w=1 copies=[] outcome=done\n"} {
+		if !strings.Contains(log, end) {
+			t.Errorf("no line ends with %q:\n%s", end, log)
+		}
 	}
 }
 

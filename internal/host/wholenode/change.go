@@ -3,6 +3,7 @@ package wholenode
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
@@ -27,12 +28,10 @@ func (s *Service) Change(ctx context.Context, c *core.Change, dryRun bool, timeo
 func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 	st := p.Runtime.Status()
 	if !dryRun {
-		reply := p.Runtime.Change(ctx, c, timeout)
+		reply := s.changeWithAudit(ctx, p, c, timeout)
 		if reply.Result.Code != core.CodeOK {
 			return reply, nodestatus.Plan{}
 		}
-		auditlog.Record(s.logger, top.SenderOf(ctx), auditlog.Change, "change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre,
-			"replacement", string(c.Replacement), "replicas", c.Replicas, "force", c.Force)
 		plan, _ := p.preview(&st, c)
 		return reply, plan
 	}
@@ -41,6 +40,46 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 	}
 	plan, reply := p.preview(&st, c)
 	return reply, plan
+}
+
+// changeWithAudit asks for a change, and writes the request and its outcome to the audit log.
+func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *core.Change, timeout time.Duration) core.Reply {
+	from, details := top.SenderOf(ctx), auditDetails(c)
+	// Operators repeat this request until the node may stop, and it destroys nothing. So only the permission is logged.
+	logsAll := c.Kind != core.StopNode
+	if logsAll {
+		auditlog.Record(s.logger, from, auditlog.Change, details...)
+	}
+	reply := p.Runtime.Change(ctx, c, timeout)
+	switch code := reply.Result.Code; {
+	case code == core.CodeOK:
+		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Done, "", details...)
+	case !logsAll:
+	case code == core.CodeRefused:
+		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Refused, reply.Detail, details...)
+	default:
+		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Unknown, cmp.Or(reply.Detail, code.String()), details...)
+	}
+	return reply
+}
+
+// auditDetails returns all parameters of a change, as attributes for the log.
+func auditDetails(c *core.Change) []any {
+	details := []any{
+		"change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre, "replacement", string(c.Replacement), "replicas", c.Replicas,
+		"force", c.Force,
+	}
+	if c.Kind == core.SetReplicas {
+		copies := make([]string, len(c.Copies))
+		for i, in := range c.Copies {
+			copies[i] = fmt.Sprintf("%s=%d", in.Datacentre, in.Replicas)
+		}
+		details = append(details, "r", c.Quorums.R, "w", c.Quorums.W, "copies", copies)
+	}
+	if c.Kind == core.SetFallbacks {
+		details = append(details, "fallbacks", c.Fallbacks)
+	}
+	return details
 }
 
 // preview returns what a change would move, and the reply that it would get.

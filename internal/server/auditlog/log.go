@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,18 +30,54 @@ func (a Action) message() string {
 		DeletePrefix: "a client is listing a prefix in order to delete it",
 		Backup:       "a client is backing up or exporting keys",
 		Restore:      "a client is restoring or importing keys",
-		Change:       "an operator has changed the cluster",
+		Change:       "an operator is changing the cluster",
 	}[a]
 }
 
-// Record logs an action. from is nil for the program that embeds the node.
+// Outcome is how an action has ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Done    Outcome = "done"
+	Refused Outcome = "refused" // nothing has changed
+	Unknown Outcome = "unknown" // the action may take effect, as a whole or in part
+)
+
+func (a Action) endMessage(o Outcome) string {
+	switch {
+	case a == Change && o == Done:
+		return "an operator has changed the cluster"
+	case o == Done:
+		return "the action is complete"
+	case o == Refused:
+		return "the action was refused"
+	}
+	return "the action has ended without a result, and may have taken effect"
+}
+
+// Record logs an action before it begins, so that the line exists even if the client gives up or the node stops. from is nil for
+// the program that embeds the node.
 func Record(logger *slog.Logger, from *top.Sender, a Action, details ...any) {
+	write(logger, a.message(), from, a, details)
+}
+
+// RecordEnd logs the outcome of an action. reason may be empty.
+func RecordEnd(logger *slog.Logger, from *top.Sender, a Action, o Outcome, reason string, details ...any) {
+	details = slices.Concat(details, []any{"outcome", string(o)})
+	if reason != "" {
+		details = append(details, "reason", reason)
+	}
+	write(logger, a.endMessage(o), from, a, details)
+}
+
+func write(logger *slog.Logger, message string, from *top.Sender, a Action, details []any) {
 	client := top.Client{Interface: top.Library}
 	if from != nil {
 		client = from.Client
 	}
 	who := []any{"audit", string(a), "user", client.User, "address", client.Address, "interface", client.Interface}
-	logger.Warn(a.message(), append(who, details...)...) // the default level hides info
+	logger.Warn(message, append(who, details...)...) // the default level hides info
 }
 
 // Prefix returns the attribute for a key prefix. A node with an encrypted disk hides it.

@@ -39,7 +39,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	if !q.dryRun {
 		prefix, _ := transferPrefix(r) // checkRestoredPrefix has checked it
-		s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Restore, auditlog.Prefix(prefix), "replace", q.replace)
+		s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Restore, auditlog.Prefix(prefix), "replace", q.replace, "above", q.above)
 	}
 	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Turns: s.restoreTurns, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {

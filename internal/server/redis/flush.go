@@ -47,11 +47,15 @@ func flushDB(c *call, args [][]byte) {
 
 // awaitFlush waits for a flush that begins after the call.
 func (c *call) awaitFlush() {
-	auditlog.Record(c.session.server.Logger, c.observed.sender, auditlog.Flush, "database", c.database)
+	logger, from := c.session.server.Logger, c.observed.sender
+	auditlog.Record(logger, from, auditlog.Flush, "database", c.database)
 	queue := &c.session.server.flushes[c.database]
 	backend := c.newObservedBackend()
 	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx), backend) })
-	if err != nil {
+	if err == nil {
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
+	} else {
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
 		c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {
