@@ -67,6 +67,9 @@ const (
 	// FormatRestarts adds what nodes tell each other to recover from restarts in any order. It is the format of release 0.8.
 	FormatRestarts Format = 20
 
+	// FormatCaches lets owners erase the tombstones of a cache after seconds, for which all nodes must limit their transactions.
+	FormatCaches Format = 21
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatRestarts
+	FormatNewest = FormatCaches
 )
