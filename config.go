@@ -87,7 +87,8 @@ type Config struct {
 	// whichever is more, holds decoded records. Each needs about 700 bytes besides its key and
 	// value. The rest holds encoded records, which need about 120.
 	RecordCacheBytes int64
-	// Limit for the data in the memory engine, in bytes, at least 1048576, or 0 (no limit).
+	// Limit for the data in the memory engine, in bytes, at least 1048576, or 0 (no limit); if
+	// unset, dynamo serve uses half of the memory.
 	//
 	// A record needs about 180 bytes besides its key and value. Close to the limit the node is full,
 	// as Room describes. Other engines do not use it.

@@ -6,13 +6,11 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
-const (
-	// minCacheLimit refuses a size whose unit was forgotten, which would evict the whole database.
-	minCacheLimit = 1_000_000
-	maxCacheLimit = 1 << 60
-)
+// minCacheLimit refuses a size whose unit was forgotten, which would evict the whole database.
+const minCacheLimit = 1_000_000
 
 // cacheLimits is for a text that ParseCacheLimits reads.
 func cacheLimits() *Limits {
@@ -36,24 +34,9 @@ func ParseCacheLimits(text string) (limits core.CacheLimits, ok bool) {
 		if err != nil || database < core.FirstCacheDatabase || database > core.MaxDatabase || limits[database] != 0 {
 			return core.CacheLimits{}, false
 		}
-		if limits[database], ok = parseCacheSize(size); !ok {
+		if limits[database], ok = space.ParseSize(size); !ok || limits[database] < minCacheLimit {
 			return core.CacheLimits{}, false
 		}
 	}
 	return limits, true
-}
-
-// parseCacheSize returns the bytes of a size such as "1.5GiB". The letter case of the unit does not matter.
-func parseCacheSize(text string) (bytes uint64, ok bool) {
-	factors := map[string]float64{
-		"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-	}
-	text = strings.ToLower(strings.TrimSpace(text))
-	unit := strings.TrimLeft(text, "0123456789.")
-	number, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
-	size := number * factors[strings.TrimSpace(unit)]
-	if err != nil || size < minCacheLimit || size > maxCacheLimit {
-		return 0, false
-	}
-	return uint64(size), true
 }

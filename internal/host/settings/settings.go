@@ -38,6 +38,9 @@ func (s *Setting) Description() string {
 	return strings.Replace(s.Text, "%s", s.Limits.text, 1)
 }
 
+// IsSize reports whether the setting is a number of bytes, or of bytes per second.
+func (s *Setting) IsSize() bool { return strings.Contains(s.Flag, "bytes") }
+
 // In returns a pointer to the field of a *dynamo.Config.
 func (s *Setting) In(config any) any { return s.value(config).Addr().Interface() }
 

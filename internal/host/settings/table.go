@@ -87,7 +87,7 @@ func storing() []Setting {
 		setting("RecordCacheBytes", "record-cache-bytes", int64(32<<20), orZero("off", caches),
 			"record cache size, in bytes, %s; if unset, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd with other engines"),
 		setting("MaxMemoryBytes", "max-memory-bytes", int64(0), orZero("no limit", atLeast[int64](1<<20)),
-			"limit for the data in the memory engine, in bytes, %s"),
+			"limit for the data in the memory engine, in bytes, %s; if unset, dynamo serve uses half of the memory"),
 		setting("CacheLimit", "cache-limit", "", cacheLimits(),
 			"sizes per node above which the least recently used keys of a database are evicted, even locks: %s; if empty, nothing is evicted"),
 		setting("ScrubInterval", "scrub-interval", 7*day, orZero("off", between(time.Minute, 365*day)),

@@ -136,6 +136,7 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")
 	f.Uint64Var(&b.load.Keys, "keys", 10_000, "number of keys")
 	f.IntVar(&b.load.ValueBytes, "value-size", 1024, "size of each value, in bytes")
+	cli.AllowUnits(f.Lookup("value-size"))
 	f.StringVar(&b.values, "values", "", "content of the values: random or json (default: random; json with --job)")
 	f.IntVar(&b.load.Callers, "concurrency", 64, "number of concurrent callers")
 	f.DurationVar(&b.duration, "duration", 10*time.Second, "duration of the measured run")

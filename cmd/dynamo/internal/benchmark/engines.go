@@ -71,6 +71,7 @@ docs/storage.md explains the table and recommends engines.`,
 	f.StringSliceVar(&b.engines, "engine", enginebench.Names(), "engines to measure, separated by commas")
 	f.Uint64Var(&b.options.Keys, "keys", 100_000, "number of keys")
 	f.IntVar(&b.options.ValueBytes, "value-size", 1024, "size of each value, in bytes")
+	cli.AllowUnits(f.Lookup("value-size"))
 	f.DurationVar(&b.options.Length, "duration", 3*time.Second, "duration of each of the seven loads, for each engine")
 	f.BoolVar(&b.asJSON, "json", false, "print one JSON object instead of a table")
 	f.StringVar(&b.progress, "progress", "auto", "progress on standard error: auto (only on a terminal), lines or off")

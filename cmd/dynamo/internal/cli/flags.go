@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
 // EnvPrefix is the prefix of environment variables: DYNAMO_REQUEST_TIMEOUT is --request-timeout.
@@ -38,9 +41,31 @@ func BadValue(f *pflag.Flag, text string) error {
 		allowed = "an integer of at least 0"
 	case "float64":
 		allowed = "a number"
+	case "size":
+		allowed = "a number of bytes, or a size such as 500kB, 128MiB or 1.5GiB"
 	}
 	return fmt.Errorf("%s is %q; it must be %s", f.Name, text, allowed)
 }
+
+// AllowUnits lets an integer flag for a number of bytes also take a size such as 128MiB.
+func AllowUnits(f *pflag.Flag) { f.Value = sizeValue{f.Value} }
+
+type sizeValue struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (v sizeValue) Set(text string) error {
+	if _, err := strconv.ParseInt(text, 0, 64); err == nil {
+		return v.Value.Set(text)
+	}
+	bytes, ok := space.ParseSize(text)
+	if !ok {
+		return strconv.ErrSyntax
+	}
+	return v.Value.Set(strconv.FormatUint(bytes, 10))
+}
+
+// Type implements pflag.Value.
+func (sizeValue) Type() string { return "size" }
 
 // Arguments returns a check for the number of arguments.
 func Arguments(least, most int) cobra.PositionalArgs {

@@ -83,6 +83,7 @@ func (d *dev) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	limitMemory(memoryBytes())
 	nodes, err := d.start(logger)
 	if err == nil {
 		err = d.runNodes(cmd, nodes)
@@ -127,6 +128,7 @@ func (d *dev) config(i int) *dynamo.Config {
 	c.R, c.W = c.N/2+1, c.N/2+1
 	c.GossipInterval, c.LayoutDelay = devGossipInterval, devLayoutDelay
 	c.StorageEngine = "memory"
+	c.MaxMemoryBytes = dataLimit(memoryBytes() / int64(d.nodes)) // the nodes share one process
 	if d.data != "" {
 		c.StorageEngine, c.StoragePath = "pebble", filepath.Join(d.data, fmt.Sprintf("n%d", i+1))
 	}

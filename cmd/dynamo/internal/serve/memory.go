@@ -23,8 +23,11 @@ const (
 	// cache. But they never use more than a quarter and an eighth.
 	maxCacheShare  = 4
 	maxRecordShare = 8
-	// minCacheBytes is the lowest value of both settings.
+	// minCacheBytes is the lowest value of both settings, and of max-memory-bytes.
 	minCacheBytes = 1 << 20
+
+	// The data of the memory engine may use half of the memory. The rest is for requests, garbage and the cache of records.
+	dataShare = 2
 )
 
 // memoryBytes returns the memory that the machine, the container and GOMEMLIMIT allow, or 0 if it is not known.
@@ -59,6 +62,22 @@ func (s *nodeSettings) sizeCaches(memory int64) {
 		}
 		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), share)
 	}
+}
+
+// limitData limits the data of the memory engine to its share of the memory. A limit that was set remains.
+func (s *nodeSettings) limitData(memory int64) {
+	if !s.given["max-memory-bytes"] && s.config.StorageEngine == "memory" {
+		// Without a limit, the system would kill the node, and at the same time the other owners of its keys.
+		s.config.MaxMemoryBytes = dataLimit(memory)
+	}
+}
+
+// dataLimit returns the default of max-memory-bytes for a node with some memory. Both are 0 if the memory is not known.
+func dataLimit(memory int64) int64 {
+	if memory == 0 {
+		return 0
+	}
+	return max(minCacheBytes, memory/dataShare)
 }
 
 // chooseShards sets the number of shards by the cores and the memory. It warns if a number that was set does not fit the memory.

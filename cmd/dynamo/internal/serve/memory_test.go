@@ -3,10 +3,13 @@ package serve
 import (
 	"log/slog"
 	"math"
+	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
 // The caches grow with the memory, unless their size is set or the engine has all data in
@@ -84,6 +87,35 @@ func TestShardsFollowTheMemory(t *testing.T) {
 		s.chooseShards(1<<30, slog.New(slog.NewTextHandler(&log, nil)))
 		if warned := log.Len() > 0; s.config.Shards != want || warned != (want == 64) {
 			t.Errorf("%s with 1 GiB: %d shards, want %d; the log has %q", flag, s.config.Shards, want, &log)
+		}
+	}
+}
+
+func TestMemoryEngineFollowsTheMemory(t *testing.T) {
+	for flags, want := range map[string]int64{
+		"--engine=memory": 128 << 20, "--engine=pebble": 0, "--engine=memory --max-memory-bytes=0": 0,
+		"--engine=memory --max-memory-bytes=200MiB": 200 << 20,
+	} {
+		s, _, err := loaded(t, strings.Fields(flags)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.limitData(256 << 20); s.config.MaxMemoryBytes != want {
+			t.Errorf("%s with 256 MiB: the limit is %d, want %d", flags, s.config.MaxMemoryBytes, want)
+		}
+	}
+}
+
+func TestAllSizesTakeUnits(t *testing.T) {
+	for _, one := range settings.All() {
+		if !strings.Contains(one.Text, "in bytes") {
+			continue
+		}
+		s, _, err := loaded(t, "--"+one.Flag, "2MiB")
+		if err != nil {
+			t.Errorf("%s: %v", one.Flag, err)
+		} else if got := reflect.ValueOf(one.In(s.config)).Elem().Int(); got != 2<<20 {
+			t.Errorf("%s is %d", one.Flag, got)
 		}
 	}
 }

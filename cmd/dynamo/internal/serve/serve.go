@@ -59,6 +59,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	}
 	memory := memoryBytes()
 	s.sizeCaches(memory)
+	s.limitData(memory)
 	s.sizeHints(diskBytes(s.config.StoragePath))
 	if s.print {
 		return s.printConfig(cmd)

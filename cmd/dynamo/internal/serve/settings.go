@@ -41,6 +41,9 @@ func (s *nodeSettings) register(cmd *cobra.Command) {
 	all := settings.All()
 	for _, one := range all {
 		register(flags, one.In(s.config), one.Flag, withFlags(all, one.Description()))
+		if one.IsSize() {
+			cli.AllowUnits(flags.Lookup(one.Flag))
+		}
 	}
 	s.log.Register(cmd)
 	flags.StringVar(&s.debug, "debug-addr", "", "host:port on loopback for /debug/pprof; empty means off")
@@ -275,7 +278,7 @@ func valueOf(f *pflag.Flag) any {
 	}
 	text := f.Value.String()
 	switch f.Value.Type() {
-	case "int", "int64", "uint32", "float64", "bool":
+	case "int", "int64", "uint32", "float64", "bool", "size":
 		return &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: text} // without quotes
 	}
 	return text
