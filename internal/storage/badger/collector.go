@@ -13,18 +13,18 @@ import (
 // collector collects garbage of the value log, and then removes old tombstones. It owns
 // the goroutine that does both.
 type collector struct {
-	library *library
-	admit   storage.Background
-	stop    chan struct{}
-	exited  chan struct{}
-	entries int64 // entries that the last sweep has counted; 0 before the first one
+	library    *library
+	admit      storage.Background
+	lowOnSpace func() bool // may be nil
+	stop       chan struct{}
+	exited     chan struct{}
+	entries    int64 // entries that the last sweep has counted; 0 before the first one
 }
 
-// newCollector starts a collector. It runs each time it receives from ticks, or every
-// gcInterval if ticks is nil.
-func newCollector(l *library, admit storage.Background, ticks <-chan time.Time) *collector {
-	c := &collector{library: l, admit: admit, stop: make(chan struct{}), exited: make(chan struct{})}
-	go c.run(ticks)
+// newCollector starts a collector.
+func newCollector(l *library, o Options) *collector {
+	c := &collector{library: l, admit: o.Background, lowOnSpace: o.LowOnSpace, stop: make(chan struct{}), exited: make(chan struct{})}
+	go c.run(o.Collect)
 	return c
 }
 
@@ -41,17 +41,32 @@ func (c *collector) run(ticks <-chan time.Time) {
 		defer ticker.Stop()
 		ticks = ticker.C
 	}
+	var spaceChecks <-chan time.Time
+	if c.lowOnSpace != nil {
+		ticker := time.NewTicker(storage.SpaceCheckInterval)
+		defer ticker.Stop()
+		spaceChecks = ticker.C
+	}
 	for {
 		select {
 		case <-c.stop:
 			return
 		case <-ticks:
-			if err := errors.Join(c.collect(), c.sweep()); err != nil {
-				c.library.log.Errorf("%v", err)
+			c.finish(errors.Join(c.collect(), c.sweep()))
+		case <-spaceChecks:
+			if c.mustReclaim() {
+				c.finish(c.reclaim())
 			}
-			c.admit.Done()
 		}
 	}
+}
+
+// finish ends a piece of background work. An error stops the engine.
+func (c *collector) finish(err error) {
+	if err != nil {
+		c.library.log.Errorf("%v", err)
+	}
+	c.admit.Done()
 }
 
 // collect rewrites files of the value log, one at a time, until none has enough garbage

@@ -31,7 +31,8 @@
 //
 // Replaced values stay in the value log until badger rewrites the file. The collector,
 // a goroutine of the engine, starts this every gcInterval for all files with at least
-// half garbage. badger learns from its compactions what is garbage.
+// half garbage. badger learns from its compactions what is garbage. While the disk is low on space, the
+// collector starts these compactions itself (reclaim.go).
 //
 // # Deletions
 //

@@ -106,6 +106,7 @@ type library struct {
 	marks      *synced.Writer
 	collector  *collector
 	tombstones atomic.Int64 // tombstones after the last sweep, and all that were written since
+	freed      atomic.Int64 // bytes that writes have freed since the start or the latest reclaim
 
 	applyMu sync.Mutex // held during transactions; guards logs
 	logs    logNames   // the newest logs that exist durably
@@ -130,7 +131,7 @@ func open(o Options) (*library, error) {
 	if l.marks, err = synced.Open(l.disk, l.dir); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	l.collector = newCollector(l, o.Background, o.Collect)
+	l.collector = newCollector(l, o)
 	return l, nil
 }
 
@@ -226,6 +227,7 @@ func (l *library) commit(batches [][]core.Write) error {
 			if w.Delete {
 				l.tombstones.Add(1)
 			}
+			l.freed.Add(int64(max(0, w.Frees-len(w.Value))))
 		}
 	}
 	if err := txn.CommitAt(ts, nil); err != nil {
