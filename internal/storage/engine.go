@@ -115,12 +115,15 @@ type Streamer interface {
 // Stats has the counters of an engine since it was opened, and its current sizes.
 // Fields that do not apply to an engine are 0.
 type Stats struct {
-	Keys        int64  // number of keys; -1 if the engine does not count them
-	DiskBytes   int64  // size of all files, including those that will be removed
-	LogBytes    int64  // part of DiskBytes: logs whose data is in no table yet
-	MemoryBytes int64  // size of data and caches in memory
-	Commits     uint64 // batches
-	Fsyncs      uint64 // synced files and directories
+	Keys      int64 // number of keys; -1 if the engine does not count them
+	DiskBytes int64 // size of all files, including those that will be removed
+	LogBytes  int64 // part of DiskBytes: logs whose data is in no table yet
+	// ReusableBytes is the part of DiskBytes that the engine overwrites with new data, and never returns to the file system.
+	ReusableBytes int64
+	MemoryBytes   int64  // size of data and caches in memory
+	Headroom      int64  // sum of core.Write.Headroom; only engines that are not durable know it
+	Commits       uint64 // batches
+	Fsyncs        uint64 // synced files and directories
 	// FsyncTimes is the histogram of their durations, with the bounds of
 	// Options.Buckets.
 	FsyncTimes histogram.Histogram

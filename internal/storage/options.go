@@ -92,7 +92,7 @@ type Options struct {
 	// should use less of the machine. It is called often and from any goroutine. It
 	// must not block and must not use the engine.
 	Throttled func() bool
-	// LowOnSpace, if not nil, reports whether the disk is low on space or full. pebble and lss then accept more work to reclaim
+	// LowOnSpace, if not nil, reports whether the disk is low on space or full. pebble, lss and badger then accept more work to reclaim
 	// the space of deleted data. They call it like Throttled, about once per SpaceCheckInterval.
 	LowOnSpace func() bool
 	// TimeShare, if not nil, returns the share of the time for which a compaction or a write-back of pebble should work, or 0
@@ -120,6 +120,8 @@ type Driver struct {
 	// Need estimates how many bytes of disk space the engine needs for itself: for its
 	// logs, and to reclaim the space of replaced data.
 	Need uint64
+	// Reuses says that the engine reports Stats.ReusableBytes. The Stats of other engines are too slow for each measurement of space.
+	Reuses bool
 	// Open opens the engine in its folder. If create is true, the folder does not exist
 	// and Open creates it. Otherwise a folder without a complete store is an error. The
 	// options are valid and have their defaults.

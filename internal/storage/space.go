@@ -27,8 +27,9 @@ func Room(o Options, e Engine, drivers ...Driver) (core.SpaceReport, error) {
 		if o.MemoryBytes == 0 {
 			return core.SpaceReport{}, ErrRoomUnknown
 		}
-		limit, taken := uint64(o.MemoryBytes), uint64(e.Stats().MemoryBytes)
-		return core.SpaceReport{Left: limit - min(taken, limit), Total: limit}, nil
+		stats := e.Stats()
+		limit, taken := uint64(o.MemoryBytes), uint64(stats.MemoryBytes+stats.Headroom)
+		return core.SpaceReport{Left: limit - min(taken, limit), Total: limit, KeepsHeadroom: true}, nil
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS()
@@ -40,5 +41,9 @@ func Room(o Options, e Engine, drivers ...Driver) (core.SpaceReport, error) {
 	case err != nil:
 		return core.SpaceReport{}, fmt.Errorf("cannot get the free disk space of %s: %w", o.Dir, err)
 	}
-	return core.SpaceReport{Left: usage.AvailBytes, Total: usage.TotalBytes, Need: driver.Need}, nil
+	report := core.SpaceReport{Left: usage.AvailBytes, Total: usage.TotalBytes, Need: driver.Need}
+	if driver.Reuses {
+		report.Reusable = uint64(e.Stats().ReusableBytes)
+	}
+	return report, nil
 }

@@ -51,13 +51,13 @@ func TestRoomInMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.Commit([]core.Write{{Key: []byte("k"), Value: make([]byte, 99)}}, core.Sync, func(err error) {
+	e.Commit([]core.Write{{Key: []byte("k"), Value: make([]byte, 99), Headroom: 50}}, core.Sync, func(err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	})
 	got, err := storage.Room(o, e, memory.Driver())
-	if taken := uint64(e.Stats().MemoryBytes); err != nil || got != (core.SpaceReport{Left: 1000 - taken, Total: 1000}) {
+	if taken := uint64(e.Stats().MemoryBytes); err != nil || got != (core.SpaceReport{Left: 1000 - taken - 50, Total: 1000, KeepsHeadroom: true}) {
 		t.Errorf("%+v, %v with %d bytes in use", got, err, taken)
 	}
 	o.MemoryBytes = 0

@@ -4653,7 +4653,9 @@ type Propose struct {
 	Start   uint64 `protobuf:"fixed64,6,opt,name=start,proto3" json:"start,omitempty"`
 	BeginBy uint64 `protobuf:"varint,7,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
 	// Step is present if the request is part of a transaction. It needs format 17.
-	Step          *ProposedStep `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`
+	Step *ProposedStep `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`
+	// Peeks says that a read does not count as a use of the key in a cache. It needs format 21.
+	Peeks         bool `protobuf:"varint,9,opt,name=peeks,proto3" json:"peeks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4742,6 +4744,13 @@ func (x *Propose) GetStep() *ProposedStep {
 		return x.Step
 	}
 	return nil
+}
+
+func (x *Propose) GetPeeks() bool {
+	if x != nil {
+		return x.Peeks
+	}
+	return false
 }
 
 // ProposedStep is what a transaction across guarded keys does with one of them.
@@ -5204,7 +5213,9 @@ type Prepare struct {
 	Last     uint64                 `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
 	// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then
 	// a full disk promises too.
-	Cleans        bool `protobuf:"varint,6,opt,name=cleans,proto3" json:"cleans,omitempty"`
+	Cleans bool `protobuf:"varint,6,opt,name=cleans,proto3" json:"cleans,omitempty"`
+	// Peeks says that the read is only for requests that do not count as a use of the key.
+	Peeks         bool `protobuf:"varint,7,opt,name=peeks,proto3" json:"peeks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5277,6 +5288,13 @@ func (x *Prepare) GetLast() uint64 {
 func (x *Prepare) GetCleans() bool {
 	if x != nil {
 		return x.Cleans
+	}
+	return false
+}
+
+func (x *Prepare) GetPeeks() bool {
+	if x != nil {
+		return x.Peeks
 	}
 	return false
 }
@@ -7757,7 +7775,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12(\n" +
 	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"#\n" +
 	"\tForgotten\x12\x16\n" +
-	"\x06except\x18\x01 \x03(\rR\x06except\"\xf1\x01\n" +
+	"\x06except\x18\x01 \x03(\rR\x06except\"\x87\x02\n" +
 	"\aPropose\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12.\n" +
@@ -7766,7 +7784,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04open\x18\x05 \x01(\x04R\x04open\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
 	"\bbegin_by\x18\a \x01(\x04R\abeginBy\x12+\n" +
-	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\"\xd5\x01\n" +
+	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\x12\x14\n" +
+	"\x05peeks\x18\t \x01(\bR\x05peeks\"\xd5\x01\n" +
 	"\fProposedStep\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -7802,14 +7821,15 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05delay\x18\x06 \x01(\x04R\x05delay\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xa5\x01\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xbb\x01\n" +
 	"\aPrepare\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06cleans\x18\x06 \x01(\bR\x06cleans\"\xc2\x01\n" +
+	"\x06cleans\x18\x06 \x01(\bR\x06cleans\x12\x14\n" +
+	"\x05peeks\x18\a \x01(\bR\x05peeks\"\xc2\x01\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +

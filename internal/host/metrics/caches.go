@@ -27,6 +27,15 @@ func cacheFamilies(r *Reading) []family {
 			labels, each(func(c *core.CacheStatus) uint64 { return c.Keys })),
 		gauges("cache_tombstones", "Small records that evicted, expired and deleted keys have left. They stay while an owner is down.",
 			labels, each(func(c *core.CacheStatus) uint64 { return c.Tombstones })),
+		gauges("cache_obstacle", "1 for the reason why a database does not keep its limit, otherwise 0.", []string{"database", "reason"},
+			func(emit emitValue) {
+				for i := range r.Status.Caches {
+					c := &r.Status.Caches[i]
+					for o := core.NoObstacle + 1; o < core.CacheObstacles; o++ {
+						emit(boolValue(c.Obstacle == o), strconv.Itoa(int(c.Database)), o.String())
+					}
+				}
+			}),
 		counters("cache_evictions_total", "Keys that this node has evicted from all their owners.",
 			labels, each(func(c *core.CacheStatus) uint64 { return c.Evictions })),
 		counters("cache_delayed_writes_total", "Writes of this node's clients that were slowed down, because they outran eviction.",

@@ -169,6 +169,11 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
 	o.LowOnSpace = s.isLowOnSpace
+	if s.options.MeasureSpace {
+		// The node keeps the limit by refusing requests. If the engine refused a batch that is slightly too large, the node would
+		// stop, and lose all its data.
+		o.MemoryBytes = 0
+	}
 	o.TimeShare = r.EngineWork.TimeShare
 	o.Discard, o.OnKept = s.discard, p.noteKept
 	o.MayLog, o.OnLog = s.hasEndedUpgrade, func(l storage.Log) { r.Log = l }

@@ -15,7 +15,7 @@ func (b *bench) fill(full bool) {
 	b.fills++
 	r := core.Space{State: core.SpacePlenty, Allowance: 1 << 20, Measurement: b.fills}
 	if full {
-		r.State, r.Allowance = core.SpaceFull, 0
+		r.State = core.SpaceFull
 	}
 	b.replica.SetSpace(&r)
 }

@@ -115,7 +115,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
 			return
 		}
-		if !m.space.Reserve(q.Key, len(v.state), func() bool { return q.Cleans || valueIn(v.state).Exists() }) {
+		if m.refusesCacheKey(q, &v.record) || !m.space.Reserve(q.Key, len(v.state), func() bool { return m.fullDiskPromises(q, &v.record) }) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
@@ -127,7 +127,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		// The answer waits until the promise is durable. After a power loss this owner would otherwise accept a
 		// lower ballot, and two writes with the same condition could both win.
 		v.batch = promiseBatch
-	} else {
+	} else if !q.Peeks {
 		m.noteCacheRead(now, q.Key, v.state)
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
@@ -151,7 +151,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest():
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
-	case !m.space.Reserve(q.Key, len(q.State), func() bool { return fitsFullDisk(v.state, &next) || m.fitsReserve(q) }):
+	case !m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		promised := v.highest()
@@ -184,7 +184,9 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, indexed: r.indexed,
 	}
 	if !head.value.Exists() && m.hasIndexes() {
-		r.ages, r.born = true, m.clockAt(now).Run
+		// The due index has the entry at keepOutcomes after born in each release, so a state that may go earlier is born earlier.
+		deleted, _ := decodeState(s.State)
+		r.ages, r.born = true, m.clockAt(now).Run+deleted.keep()-keepOutcomes
 	}
 	m.noteCacheWrite(now, s.Key, old, r, out)
 	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")

@@ -5,10 +5,16 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxDelayed limits the delayed replies of a shard. Further ones are sent at once.
-const maxDelayed = maxRequests
+const (
+	// maxDelayed limits the delayed replies of a shard. Further ones are sent at once.
+	maxDelayed = maxRequests
+
+	// keepMargin is far more than the clocks of two nodes drift apart during a request.
+	keepMargin = 2 * time.Second
+)
 
 // caches is the part of a Machine that enforces the size limits of databases.
 type caches struct {
@@ -25,7 +31,7 @@ func newCaches(m *Machine) caches {
 	limited := slices.Collect(c.cacheIndex.limited.All())
 	for _, database := range limited {
 		c.evictors = append(c.evictors, &evictor{
-			sampler: newSampler(m, database, len(limited)), target: core.UnlimitedSpace, running: map[string]*eviction{}, window: minEvictions,
+			sampler: newSampler(m, database, len(limited)), running: map[string]*eviction{}, window: minEvictions,
 		})
 	}
 	return c
@@ -43,13 +49,17 @@ func (m *Machine) evictorOf(database uint8) *evictor {
 
 // SetCacheTargets applies core.View.Caches.
 func (m *Machine) SetCacheTargets(targets []core.CacheTarget) {
+	sweptOften := m.sweepsOften()
 	for _, e := range m.evictors {
-		e.target, e.delay = core.UnlimitedSpace, 0
+		e.target = core.CacheTarget{}
 	}
 	for _, t := range targets {
 		if e := m.evictorOf(t.Database); e != nil {
-			e.target, e.delay = t.Bytes[m.config.Shard], t.Delay
+			e.target = t
 		}
+	}
+	if m.sweepsOften() && !sweptOften {
+		m.due.next = 0 // ends the long pause
 	}
 }
 
@@ -65,7 +75,46 @@ func (m *Machine) TakeCacheReport() *core.CacheReport {
 	}
 	m.cacheIndex.changed = false
 	m.cacheState = m.currentCacheState()
-	return &core.CacheReport{State: m.cacheState, Partitions: len(m.cacheIndex.indexed), Usage: m.cacheIndex.usage}
+	r := &core.CacheReport{State: m.cacheState}
+	for _, e := range m.evictors {
+		r.Caches[e.database] = core.ShardCache{CacheUsage: m.cacheIndex.usage[e.database], Idle: e.idle}
+	}
+	for _, p := range m.cacheIndex.indexed {
+		m.reportPartition(p, r)
+	}
+	return r
+}
+
+// reportPartition adds to a report what the shard can evict and erase in a partition.
+func (m *Machine) reportPartition(p ring.Partition, r *core.CacheReport) {
+	for _, e := range m.evictors {
+		size, c := &m.cacheIndex.tallies[p].sizes[e.database], &r.Caches[e.database]
+		if size.Tombstones > 0 && !r.KeepsTombstones {
+			r.KeepsTombstones = !m.hasStableVote() || !m.reachesAllOwners(p)
+		}
+		if size.Bytes == 0 {
+			continue
+		}
+		if m.isBehind(p) {
+			c.Behind += size.Bytes
+		}
+		obstacle := m.obstacleIn(p)
+		if obstacle == core.NoObstacle {
+			c.Evictable += size.Bytes
+		}
+		c.Obstacle = max(c.Obstacle, obstacle)
+	}
+}
+
+// obstacleIn returns why this node evicts nothing in a partition, or core.NoObstacle.
+func (m *Machine) obstacleIn(p ring.Partition) core.CacheObstacle {
+	switch {
+	case !m.reachesMajority(p):
+		return core.ObstacleNoMajority
+	case m.isBehind(p):
+		return core.ObstacleCatchingUp
+	}
+	return core.NoObstacle
 }
 
 func (m *Machine) currentCacheState() core.CacheState {
@@ -87,6 +136,37 @@ func (m *Machine) currentCacheState() core.CacheState {
 // isCatchingUp reports whether this node has no vote, or has not repaired its keys since it was away.
 func (m *Machine) isCatchingUp() bool {
 	return m.disk().Instance == 0 || m.config.CompareInterval != 0 && m.catchUp.wasAway
+}
+
+// isBehind is isCatchingUp for one partition.
+func (m *Machine) isBehind(p ring.Partition) bool {
+	// An owner that has missed evictions overestimates the size, and would evict keys for which there is space.
+	return m.disk().Instance == 0 || m.isCatchingUp() && !m.catchUp.caughtUp[p]
+}
+
+// keepFor returns for how long the owners must keep the outcome of a write.
+func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
+	if m.evictorOf(p.Key.Database()) == nil || m.view.Agreed < core.FormatCaches {
+		return keepOutcomes
+	}
+	// A cache replaces its keys within seconds, and would consist of tombstones. No copy of the write begins after the deadline of its
+	// request. The proposal's own deadline is not enough, because the request may ask other nodes after it.
+	deadline := p.deadline
+	if p.from != nil {
+		deadline = p.from.Deadline
+	}
+	return min(max(deadline-now.Mono, core.MinCacheTombstoneAge)+keepMargin, keepOutcomes)
+}
+
+// refusesCacheKey reports whether this node refuses a round that would add a record to a cache with too many tombstones.
+func (m *Machine) refusesCacheKey(q *core.Prepare, own *record) bool {
+	e := m.evictorOf(q.Key.Database())
+	return e != nil && e.target.RefusesKeys && own.promised == 0 && !q.Cleans
+}
+
+// sweepsOften reports whether a cache has so many tombstones that they should be erased as soon as they are due.
+func (m *Machine) sweepsOften() bool {
+	return slices.ContainsFunc(m.evictors, func(e *evictor) bool { return e.target.SweepsOften })
 }
 
 // noteCacheRead records the read of a value.
@@ -127,10 +207,10 @@ func (m *Machine) delayFor(p *proposal) time.Duration {
 	case e == nil || p.Write == nil || p.code != core.CodeOK:
 		return 0
 	case p.Step == nil && p.Write.Value.Exists():
-		return e.delay
+		return e.target.Delay
 	case p.Step.Is(core.CommitStep) && (p.Write.Value.Exists() || !p.Step.Writes):
 		// A transaction is slowed down once, when nobody can abort it any more. Readers of its held keys wait meanwhile.
-		return min(e.delay, transactionPatience/2)
+		return min(e.target.Delay, transactionPatience/2)
 	}
 	return 0
 }

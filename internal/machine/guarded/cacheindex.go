@@ -139,7 +139,9 @@ func (x *cacheIndex) update(now core.Now, key core.GuardedKey, old []byte, r *re
 	if t.counts {
 		u := &x.usage[database]
 		u.CacheSize = u.CacheSize.Plus(after).Minus(before)
-		u.Added += after.Minus(before).Bytes
+		if !x.m.isBehind(p) { // otherwise most writes are repairs, for which clients should not be slowed down
+			u.Added += after.Minus(before).Bytes
+		}
 		x.changed = true
 	}
 }

@@ -104,6 +104,9 @@ func (b *cacheIndexer) tallyFor(p ring.Partition, key core.GuardedKey) *tally {
 	return b.partial
 }
 
+// lacksSpace reports whether the indexer waits because the node is full.
+func (b *cacheIndexer) lacksSpace() bool { return b.partial != nil && b.m.space.IsFull() }
+
 // nextStep returns when tick is due.
 func (b *cacheIndexer) nextStep() time.Duration {
 	if len(b.left) == 0 {
@@ -120,9 +123,8 @@ func (b *cacheIndexer) tick(now core.Now, out *core.Out) {
 	}
 	b.gate.Reset()
 	defer m.pool.Release(now.Mono, &b.slot)
-	if b.partial != nil && !m.space.HasSpace() && !m.space.FitsReserve(cachePageBytes) {
-		// A full disk uses its reserve, because an operator may have set the limit to get space back. But the node would stop
-		// if the entries used up the rest.
+	if b.partial != nil && !m.space.HasSpace() {
+		// The tombstones need the reserve of a full disk. The evictor makes space meanwhile; see evictor.evictsUnindexed.
 		b.next = now.Mono + noSpacePause
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -26,17 +27,26 @@ const (
 
 	// compareTries gives owners as long for a page as for a question that was repeated so often. No client waits for it.
 	compareTries = 2
+
+	// pageTries is how often catch-up asks for a page, before it postpones the partition.
+	pageTries = 3
 )
 
 // catchUp gives an owner the writes that it has missed. One pass over the partitions counts the keys of which other owners
 // have a newer value. If there are any, a second pass starts a round for each, and a third one counts again. Each pass reads
-// only where the hash trees differ.
+// only where the hash trees differ. These passes are a cycle. A partition whose owners do not answer is postponed to a cycle
+// of its own, so that it does not hold up the others.
 type catchUp struct {
 	pager
 	at    position
 	left  differences // in that partition; empty before its first page
 	stage stage
 	bytes int // that this pass has read
+
+	fails     int                     // of the present page
+	postponed map[ring.Partition]bool // in this cycle
+	only      map[ring.Partition]bool // the partitions of this cycle; nil: all
+	cycleAt   time.Duration           // Mono, when the next cycle for all partitions is due
 
 	running int                    // rounds that have not ended
 	counted int                    // keys in the present partition
@@ -48,6 +58,8 @@ type catchUp struct {
 
 	// wasAway is like lag.Comparing, but lasts until the missed keys were repaired once. Under load, lag.Keys may never be 0.
 	wasAway bool
+	// caughtUp has the partitions in which that is done, while wasAway is set.
+	caughtUp map[ring.Partition]bool
 }
 
 type stage uint8
@@ -60,16 +72,54 @@ const (
 
 // restart begins to count. away says that this node may have missed writes of which it knows nothing yet.
 func (c *catchUp) restart(now core.Now, away bool) {
-	c.wasAway = c.wasAway || away
+	if away {
+		c.wasAway, c.caughtUp = true, map[ring.Partition]bool{}
+	}
 	c.lacks, c.lag = map[ring.Partition]int{}, core.Lag{Comparing: c.lag.Comparing || away}
-	c.planPass(now, counting, 0)
+	c.planCycle(now, nil, 0)
+}
+
+// planCycle plans a cycle for some partitions, or for all if only is nil.
+func (c *catchUp) planCycle(now core.Now, only map[ring.Partition]bool, delay time.Duration) {
+	c.only, c.postponed = only, map[ring.Partition]bool{}
+	c.planPass(now, counting, delay)
 }
 
 // planPass plans a pass that starts at the first partition after a delay.
 func (c *catchUp) planPass(now core.Now, s stage, delay time.Duration) {
 	c.pause(now, delay)
-	c.at, c.stage, c.bytes, c.counted = position{partition: ring.Partition(c.m.config.Shard)}, s, 0, 0
-	c.left = differences{}
+	c.stage, c.bytes = s, 0
+	c.moveTo(ring.Partition(c.m.config.Shard))
+}
+
+// moveTo lets the pass go on at the beginning of a partition.
+func (c *catchUp) moveTo(p ring.Partition) {
+	c.at, c.left, c.counted, c.fails = position{partition: p}, differences{}, 0, 0
+}
+
+func (c *catchUp) nextPartition() { c.moveTo(c.at.partition + ring.Partition(c.m.config.Shards)) }
+
+// findPartition moves on to the next partition that the pass can compare, and reports whether there is one.
+func (c *catchUp) findPartition() bool {
+	for ; int(c.at.partition) < c.m.view.Guard.Partitions(); c.nextPartition() {
+		switch p := c.at.partition; {
+		case c.skips(p):
+		case c.fails >= pageTries || !c.m.reachesSources(p):
+			c.postponed[p] = true
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+// reachesSources reports whether enough owners of a partition may answer that they have all decided values between them.
+func (m *Machine) reachesSources(p ring.Partition) bool {
+	group := m.view.Guard.Live[0]
+	return group.Sources(p) <= countFunc(group.Owners(p), func(d decision.Disk) bool {
+		_, ok := m.reach(d.Node)
+		return ok && m.hasDisk(d)
+	})
 }
 
 // isIdle reports whether the next page must wait for something else than time. While owners change, the new ones copy instead.
@@ -106,10 +156,7 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 	if c.isIdle() || !c.mayAsk(now) {
 		return
 	}
-	for int(c.at.partition) < g.Partitions() && c.skips(c.at.partition) {
-		c.at.partition += ring.Partition(m.config.Shards)
-	}
-	if int(c.at.partition) >= g.Partitions() {
+	if !c.findPartition() {
 		c.endPass(now)
 		return
 	}
@@ -146,6 +193,9 @@ func (c *catchUp) question() *core.Scan {
 // skips reports whether the pass has nothing to do in a partition. With one or two owners, each has all decided values.
 func (c *catchUp) skips(p ring.Partition) bool {
 	group := c.m.view.Guard.Live[0]
+	if c.postponed[p] || c.only != nil && !c.only[p] {
+		return true
+	}
 	return !group.Owns(c.m.disk(), p) || group.Sources(p) == 1 || c.stage != counting && !c.hasLacked(p)
 }
 
@@ -163,15 +213,29 @@ func (c *catchUp) endPass(now core.Now) {
 		}
 		invariant.Check(c.lag.Keys == uint64(sum), "the lag of a shard is the sum of the keys that its partitions lack")
 	}
-	c.lag.Comparing = false
-	c.wasAway = c.wasAway && c.stage == counting && c.lag.Keys > 0
+	c.lag.Comparing = c.lag.Comparing && len(c.postponed) > 0
 	switch {
 	case c.stage == counting && c.lag.Keys > 0:
 		c.planPass(now, repairing, 0)
 	case c.stage == repairing:
 		c.planPass(now, checking, 0)
 	default:
-		c.planPass(now, counting, max(c.m.config.CompareInterval, c.m.idlePause(c.bytes)))
+		c.endCycle(now)
+	}
+}
+
+// endCycle plans the next cycle.
+func (c *catchUp) endCycle(now core.Now) {
+	if c.only == nil {
+		c.cycleAt = now.Mono + max(c.m.config.CompareInterval, c.m.idlePause(c.bytes))
+	}
+	if len(c.postponed) == 0 {
+		c.wasAway, c.caughtUp = false, nil
+	}
+	if len(c.postponed) > 0 && now.Mono+comparePause < c.cycleAt {
+		c.planCycle(now, c.postponed, comparePause)
+	} else {
+		c.planCycle(now, nil, max(0, c.cycleAt-now.Mono))
 	}
 }
 
@@ -206,9 +270,9 @@ func (c *catchUp) compare(now core.Now, out *core.Out) {
 	if c.running == 0 {
 		m.pool.Release(now.Mono, &c.slot)
 	}
-	c.bytes, c.at.after, c.states = c.bytes+cost, c.through, nil
+	c.bytes, c.at.after, c.states, c.fails = c.bytes+cost, c.through, nil, 0
 	if c.left.isEmpty() {
-		c.at.partition += ring.Partition(m.config.Shards)
+		c.nextPartition()
 	}
 }
 
@@ -244,6 +308,10 @@ func (c *catchUp) countKeys(n int) {
 	} else {
 		c.setLacks(c.counted)
 	}
+	if c.wasAway && (c.counted == 0 || c.stage == checking) {
+		c.caughtUp[c.partition] = true
+		c.m.cacheIndex.changed = true
+	}
 	c.counted = 0
 }
 
@@ -263,7 +331,10 @@ func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
 }
 
 // wake gives up the present page for now.
-func (c *catchUp) wake(now core.Now, _ *core.Out) { c.pause(now, comparePause) }
+func (c *catchUp) wake(now core.Now, _ *core.Out) {
+	c.fails++
+	c.pause(now, comparePause)
+}
 
 // isCutOff reports whether a node takes most of its peers for dead, which then write without it.
 func isCutOff(v *core.View) bool {

@@ -8,21 +8,32 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// duePause is the time between two passes over the due index.
-const duePause = 30 * time.Second
+// duePause is the time between two passes over the due index. While a cache has many tombstones, it is shortDuePause.
+const (
+	duePause      = 30 * time.Second
+	shortDuePause = time.Second
+)
 
 // dueSweeper cleans up the records that the due index names, so its work does not depend on the other records. It also empties the
 // partitions that this node does not own any more.
 type dueSweeper struct {
 	sweep
 	cursor []byte        // the entry at which the present partition continues; nil: at its first one
-	rested time.Duration // the part of duePause that this pass has spent between its steps
+	rested time.Duration // the part of the pause that this pass has spent between its steps
 }
 
 // restart plans a pass that starts at the first partition at a time.
 func (s *dueSweeper) restart(at time.Duration) {
 	s.position, s.cursor, s.next = position{partition: ring.Partition(s.m.config.Shard)}, nil, at
 	s.rested = 0
+}
+
+// pause returns the time between two passes.
+func (s *dueSweeper) pause() time.Duration {
+	if s.m.sweepsOften() {
+		return shortDuePause
+	}
+	return duePause
 }
 
 func (s *dueSweeper) isAtEnd() bool { return int(s.partition) >= s.m.view.Guard.Partitions() }
@@ -51,10 +62,10 @@ func (s *dueSweeper) tick(now core.Now, out *core.Out) {
 	s.endStep(now, read)
 	switch {
 	case s.isAtEnd():
-		s.restart(now.Mono + duePause - s.rested)
+		s.restart(now.Mono + max(0, s.pause()-s.rested))
 	case read == 0 && partitions == 1:
 		// Even a partition without due entries costs several disk reads. Clients would notice a thousand of them in a row.
-		rest := min(duePause/time.Duration(s.partitions()), duePause-s.rested)
+		rest := min(s.pause()/time.Duration(s.partitions()), max(0, s.pause()-s.rested))
 		s.rested += rest
 		s.next = now.Mono + rest
 	}
@@ -115,7 +126,7 @@ func (s *dueSweeper) dueRanges(now core.Now) (ranges []core.KeyRange) {
 	if s.m.clockCode(now) == core.CodeOK {
 		add(core.GuardedDueExpiry, now.Wall-core.MaxClockError)
 	}
-	if s.reachesAllOwners() { // otherwise each pass would read all keys that were deleted during the outage
+	if s.m.reachesAllOwners(s.partition) { // otherwise each pass would read all keys that were deleted during the outage
 		add(core.GuardedDueDeleted, run)
 	}
 	return ranges

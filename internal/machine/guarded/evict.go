@@ -23,6 +23,9 @@ const (
 	// maxEvictPause while all rounds fail.
 	evictPause    = 50 * time.Millisecond
 	maxEvictPause = 3 * time.Second
+
+	// sampleInterval is how often a shard samples a cache that exceeds its limit, even if it need not evict.
+	sampleInterval = time.Second
 )
 
 // evictor shrinks one cache of a shard to the size that Control has asked for. Each owner evicts from all its partitions, so no node
@@ -33,10 +36,10 @@ type evictor struct {
 	next time.Duration // Mono, before which there is no step
 
 	sampleGate, victimGate core.PrefetchGate
-	hasBegun               bool // the latest sample has led to an eviction
+	resampleAt             time.Duration // Mono
+	hasBegun               bool          // the latest sample has led to an eviction
 
-	target uint64        // bytes, or core.UnlimitedSpace
-	delay  time.Duration // as in core.CacheTarget
+	target core.CacheTarget // zero while Control asks for nothing
 
 	running      map[string]*eviction // by store key
 	runningBytes uint64
@@ -65,32 +68,54 @@ func (s *state) evict(version, stamp uint64) bool {
 	return true
 }
 
-// isIdle reports whether the evictor must wait for something other than time.
-func (e *evictor) isIdle() bool {
-	if !e.needsMore() {
-		return true
+// excess returns by how many bytes the shard should shrink the cache.
+func (e *evictor) excess() uint64 {
+	if e.target.Bytes == nil {
+		return 0
 	}
-	// An owner that has missed evictions overestimates the size, and would evict keys for which there is space.
-	return e.m.isCatchingUp()
+	size := e.m.cacheIndex.usage[e.database].Bytes
+	return size - min(size, e.target.Bytes[e.m.config.Shard])
+}
+
+// evictsUnindexed reports whether the shard evicts keys that are not in the cache index.
+func (e *evictor) evictsUnindexed() bool {
+	// The index needs space, and an operator may have set the limit to get space back. A full node allows its caches no bytes,
+	// so it needs neither their sizes nor the order of their keys.
+	return e.m.cacheIndexer.lacksSpace() && e.excess() == 0
 }
 
 // needsMore reports whether a further eviction should begin now.
 func (e *evictor) needsMore() bool {
-	size := e.m.cacheIndex.usage[e.database].Bytes
-	if size <= e.target || len(e.running) >= e.window || e.runningBytes >= maxEvictingBytes || e.m.view.Guard == nil {
+	if len(e.running) >= e.window || e.runningBytes >= maxEvictingBytes || e.m.view.Guard == nil || e.m.disk().Instance == 0 {
 		return false
 	}
 	// The other owners see the same excess. If each of them evicted all of it, the cache would shrink too far.
 	owners := uint64(len(e.m.view.Guard.Live[0].Owners(0)))
-	return e.runningBytes*owners < size-e.target
+	return e.runningBytes*owners < e.excess() || e.evictsUnindexed()
+}
+
+// sampleAt returns when the next sample is due.
+func (e *evictor) sampleAt() time.Duration {
+	switch {
+	case len(e.victims) == 0 && e.needsMore():
+		return 0
+	case e.target.Bytes == nil || e.m.view.Guard == nil:
+		return core.Never
+	}
+	return e.resampleAt // Control finds the oldest keys by the samples of all shards
+}
+
+// dueAt returns when there is work, if nothing delays it.
+func (e *evictor) dueAt() time.Duration {
+	if e.needsMore() {
+		return e.next
+	}
+	return max(e.next, e.sampleAt())
 }
 
 // nextStep returns when tick is due.
 func (e *evictor) nextStep() time.Duration {
-	if e.isIdle() {
-		return core.Never
-	}
-	at := max(e.next, e.sampleGate.RetryAt(), e.victimGate.RetryAt())
+	at := max(e.dueAt(), e.sampleGate.RetryAt(), e.victimGate.RetryAt())
 	if e.isBackground() {
 		at = max(at, e.m.pool.RetryAt(&e.slot))
 	}
@@ -98,25 +123,30 @@ func (e *evictor) nextStep() time.Duration {
 }
 
 // isBackground reports whether the limits of background work apply. While writers are slowed down, clients wait for the evictions.
-func (e *evictor) isBackground() bool { return e.delay == 0 }
+func (e *evictor) isBackground() bool { return e.target.Delay == 0 }
 
-// tick begins evictions, after it has taken a sample if necessary.
+// tick takes a sample if that is due, and begins evictions.
 func (e *evictor) tick(now core.Now, out *core.Out) {
 	m := e.m
-	if e.isIdle() || now.Mono < max(e.next, e.victimGate.RetryAt()) {
+	if now.Mono < max(e.dueAt(), e.sampleGate.RetryAt(), e.victimGate.RetryAt()) {
 		return
 	}
-	needsSample := len(e.victims) == 0
-	if needsSample && !e.sampleGate.Ready(out, e.prefetchSample) || e.isBackground() && !m.pool.MayStep(now.Mono, &e.slot) {
+	needsSample := now.Mono >= e.sampleAt()
+	prefetch, sample := e.prefetchSample, e.sample
+	if e.evictsUnindexed() {
+		prefetch, sample = e.prefetchUnindexed, e.sampleUnindexed
+	}
+	if needsSample && !e.sampleGate.Ready(out, prefetch) || e.isBackground() && !m.pool.MayStep(now.Mono, &e.slot) {
 		return
 	}
+	cost := admission.ItemCost
 	if needsSample {
 		e.sampleGate.Reset()
 		e.victimGate.Reset()
-		e.sample(now, out)
+		cost += sample(now, out)
+		e.resampleAt = now.Mono + sampleInterval
 		e.hasBegun = false
 	}
-	cost := admission.ItemCost
 	for len(e.victims) > 0 && e.needsMore() && e.victimGate.Ready(out, e.prefetchVictims) {
 		v := e.victims[0]
 		e.victims = e.victims[1:]
@@ -145,6 +175,10 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 		return 0
 	}
 	if e.isUsedSinceSample(v) {
+		return 0
+	}
+	if v.idle(m.clockAt(now).Run) < e.target.MinIdle {
+		// This shard has run out of cold keys, for example because one large value is hot. Its next sample tells Control.
 		return 0
 	}
 	if holdIn(own.state) != nil {

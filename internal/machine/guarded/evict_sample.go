@@ -24,23 +24,31 @@ const (
 	// A node remembers the use of one key for every bytesPerUse of a limit, in at most maxSketchBytes for all caches.
 	bytesPerUse    = 128
 	maxSketchBytes = 32 << 20
+
+	// minIdle is the lowest idle time after a sample, because 0 tells Control that there was none.
+	minIdle = time.Millisecond
 )
 
 // sampler finds keys of one cache that have not been used for long. Each owner is asked for each read, so all owners know the reads.
 type sampler struct {
-	m        *Machine
-	database uint8
-	uses     *recency.Sketch // on core.VoteClock.Run; writes are in the cache index instead
-	pages    []samplePage    // of the next sample; nil until it is planned
-	victims  []victim        // of the latest sample, the least recently used first
+	m         *Machine
+	database  uint8
+	uses      *recency.Sketch // on core.VoteClock.Run; writes are in the cache index instead
+	pages     []samplePage    // of the next sample; nil until it is planned
+	victims   []victim        // of the latest sample, the least recently used first
+	idle      time.Duration   // as in core.ShardCache
+	unindexed position        // where sampleUnindexed goes on
 }
 
 // victim is a sampled key.
 type victim struct {
 	key  core.GuardedKey
-	used time.Duration // its latest read or write; negative if it has expired
+	used time.Duration // its latest read or write; negative if it has expired, or must go whatever its use
 	read time.Duration // what the sketch had for it
 }
+
+// idle returns for how long the key has not been used. It is at least minIdle.
+func (v *victim) idle(run time.Duration) time.Duration { return max(minIdle, run-v.used) }
 
 func newSampler(m *Machine, database uint8, caches int) sampler {
 	keys := min(m.config.CacheLimits[database]/bytesPerUse, uint64(maxSketchBytes/recency.SlotBytes/caches))
@@ -63,8 +71,8 @@ func (s *sampler) isUsedSinceSample(v victim) bool {
 
 func (s *sampler) hasRound(key core.GuardedKey) bool { return s.m.rounds[string(key.Data())] != nil }
 
-// sample chooses the next victims.
-func (s *sampler) sample(now core.Now, out *core.Out) {
+// sample chooses the next victims, and returns about the bytes that it has read.
+func (s *sampler) sample(now core.Now, out *core.Out) (cost int) {
 	sampled := make([]victim, 0, sampleKeys+pageEntries)
 	if s.pages == nil {
 		s.planSample()
@@ -72,6 +80,7 @@ func (s *sampler) sample(now core.Now, out *core.Out) {
 	run := s.m.clockAt(now).Run
 	for _, page := range s.pages {
 		err := page.read(s.m.records.base, func(storeKey, value []byte) {
+			cost += len(storeKey) + len(value)
 			_, key, _ := core.ParseCacheIndexKey(storeKey)
 			isValid := key.Database() == s.database && s.m.partitionOf(key) == page.partition
 			if isValid && !s.hasRound(key) {
@@ -83,6 +92,11 @@ func (s *sampler) sample(now core.Now, out *core.Out) {
 	s.pages = nil
 	slices.SortStableFunc(sampled, func(a, b victim) int { return cmp.Compare(a.used, b.used) })
 	s.victims = sampled[:min(len(sampled), max(1, len(sampled)/samplesPerVictim))]
+	if n := len(s.victims); n > 0 {
+		s.reportIdle(s.victims[n-1].idle(run))
+	} else {
+		s.reportIdle(minIdle)
+	}
 
 	// The store does not have the entries of this batch yet.
 	for _, w := range out.Writes {
@@ -90,18 +104,66 @@ func (s *sampler) sample(now core.Now, out *core.Out) {
 			s.noteWrite(key)
 		}
 	}
+	return cost
 }
 
-// planSample chooses the pages of the next sample, from random partitions that have keys and a majority.
+// sampleUnindexed makes victims of the next keys in the partitions that have no index yet, and returns the bytes that it has read.
+func (s *sampler) sampleUnindexed(_ core.Now, out *core.Out) (cost int) {
+	at := s.unindexedPosition()
+	first, last := s.m.view.Guard.Range(at.partition)
+	s.victims = nil
+	at.after = s.m.records.scan(first, last, at.after, s.unindexedLimit(), out, func(key core.GuardedKey, r record) {
+		cost += len(key.Data()) + len(r.state)
+		if sizeOf(key, r.state).Keys > 0 {
+			s.victims = append(s.victims, victim{key: key, used: -1, read: s.uses.LastUse(uint64(key.Position()))})
+		}
+	})
+	if at.after.IsZero() {
+		at.partition++
+	}
+	s.unindexed = at
+	s.reportIdle(minIdle)
+	return cost
+}
+
+func (s *sampler) reportIdle(idle time.Duration) {
+	s.idle = idle
+	s.m.cacheIndex.changed = true
+}
+
+// unindexedPosition returns where sampleUnindexed reads next. After the last partition without an index, it returns to the first one.
+func (s *sampler) unindexedPosition() position {
+	left := s.m.cacheIndexer.left
+	i, found := slices.BinarySearch(left, s.unindexed.partition)
+	if found {
+		return s.unindexed
+	}
+	return position{partition: left[i%len(left)]}
+}
+
+func (s *sampler) unindexedLimit() core.Limit {
+	limit := core.Limit{Keys: cachePageKeys, Bytes: cachePageBytes}
+	limit.Only.Database = s.database
+	return limit
+}
+
+// prefetchUnindexed returns what sampleUnindexed will read.
+func (s *sampler) prefetchUnindexed() core.Prefetch {
+	at := s.unindexedPosition()
+	return s.m.prefetchScan(at.partition, at.after, s.unindexedLimit())
+}
+
+// planSample chooses the pages of the next sample, from random partitions in which this node can evict keys.
 func (s *sampler) planSample() {
 	m, all := s.m, s.m.cacheIndex.indexed
+	s.pages = nil
 	entries := uint64(0)
 	for i := 0; i < len(all) && entries < sampleKeys && len(s.pages) < samplePages; i++ {
 		j := i + m.rng.IntN(len(all)-i)
 		all[i], all[j] = all[j], all[i]
 		p := all[i]
 		keys := m.cacheIndex.tallies[p].sizes[s.database].Keys
-		if keys == 0 || !m.reachesMajority(p) {
+		if keys == 0 || m.obstacleIn(p) != core.NoObstacle {
 			continue
 		}
 		page := samplePage{partition: p}

@@ -9,7 +9,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-const testCache = 2
+const (
+	testCache = 2
+	// soonErased is when the tombstone of a cache is gone, if the sweeper runs often.
+	soonErased = core.MinCacheTombstoneAge + keepMargin + dueStep + 2*shortDuePause
+)
 
 // newCache returns a cluster of a, b and c whose requests go to a database with a limit.
 func newCache(t *testing.T) *cluster {
@@ -31,6 +35,13 @@ func (c *cluster) restartWithLimit(nodes string, limit uint64) {
 // setTarget does what Control does when the cache is too large.
 func (c *cluster) setTarget(name id.Node, bytes uint64, delay time.Duration) {
 	c.nodes[name].SetCacheTargets([]core.CacheTarget{{Database: testCache, Bytes: []uint64{bytes}, Delay: delay}})
+}
+
+// sweepOften does what Control does when the cache has many tombstones.
+func (c *cluster) sweepOften() {
+	for _, name := range each("abc") {
+		c.nodes[name].SetCacheTargets([]core.CacheTarget{{Database: testCache, SweepsOften: true}})
+	}
 }
 
 // evictOnce lets the first of some nodes try one eviction. The others never hear of it.
@@ -100,4 +111,64 @@ func cacheEvictsBehind(t *testing.T) string {
 	c.setTarget("c", 0, 0)
 	c.run("abc", time.Second)
 	return cmp.Or(kept, c.mustHave(missing, missing))
+}
+
+// A create with a long timeout is decided, but its answer is lost. The key is deleted, and then the request asks the next owner.
+func cacheForgetsOutcome(t *testing.T) string {
+	c := newCache(t)
+	c.sweepOften()
+	c.judge("d", "abc", core.Alive)
+	create := &core.Request{
+		Op: core.OpGuardedWrite, To: new(reply), Key: core.NewKey(c.key), Arrived: c.Now, Deadline: c.Now + id.MaxMessageAge,
+		Guarded: &core.Guarded{Database: testCache, Write: core.GuardedWrite{If: core.IfMissing, Value: value("x")}},
+	}
+	c.step("d", func(now core.Now, out *core.Out) { c.nodes["d"].Submit(now, create, out) })
+	c.Deliver(func(e *core.Envelope) bool {
+		answer, ok := e.Msg.(*core.Proposed)
+		return !ok || answer.Code != core.CodeOK
+	})
+	c.Queue = nil
+	created := c.mustRead("abc", "x")
+	c.set("abc", core.GuardedValue{})
+	c.run("abc", soonErased)
+	c.run("abcd", time.Second)
+	return cmp.Or(created, c.mustRead("abc", missing))
+}
+
+// As in missingWithoutStamp, but the transaction is so slow that the owners erase each key before its next read.
+func cacheChecksLate(t *testing.T) string {
+	c := newCache(t)
+	c.sweepOften()
+	c.at("y").set("abc", value("token"))
+	move := func(from, to string) {
+		c.at(to).set("abc", value("token"))
+		c.at(from).set("abc", core.GuardedValue{})
+		c.run("abc", soonErased)
+	}
+	reader := c.begin(countBoth)
+	x := reader.do(0)
+	move("y", "x")
+	reader.answer(x, reader.do(1))
+	y := reader.do(1)
+	move("x", "y")
+	reader.answer(reader.do(0), y)
+	if r := reader.finish(); r.Code == core.CodeOK && r.Reply.Number == 0 {
+		return "a transaction finds no token"
+	}
+	return ""
+}
+
+// The last key was written when a read aborts the transaction. It is deleted and erased before the commit arrives.
+func cacheAbortErased(t *testing.T) string {
+	c := newCache(t)
+	c.sweepOften()
+	slow := c.begin(incrementBoth).before(core.CommitStep)
+	c.at("y").set("abc", value("7"))
+	early := c.mustHave(missing, "7")
+	c.at("y").set("abc", core.GuardedValue{})
+	c.run("abc", soonErased)
+	if r := slow.do(0); r.Code == core.CodeOK {
+		return "the aborted transaction commits"
+	}
+	return early
 }

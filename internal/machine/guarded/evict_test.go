@@ -181,17 +181,76 @@ func TestDamagedEntryIsWrittenAgain(t *testing.T) {
 	c.wantItems(3)
 }
 
-func TestFullDisksIndexAndEvict(t *testing.T) {
+func TestFullDisksEvictWithoutAnIndex(t *testing.T) {
 	c := newCluster(t, "abc")
+	c.putItem(0)
 	c.database = testCache
-	c.putItems(3)
+	c.putItems(2 * cachePageKeys)
 	for _, n := range c.nodes {
-		n.full = true
+		n.full, n.reserveUsed = true, true
 	}
 	c.restartWithLimit("abc", 1<<20)
-	c.setTarget("a", itemBytes, 0)
-	c.run("abc", time.Second)
+	c.run("abc", keepOutcomes+time.Minute) // the tombstones of small values do not fit until their outcomes have expired
+	if records := c.countRecords("a", core.IsGuardedKey); records != 1 {
+		t.Errorf("%d records are left; want only the one of the other database", records)
+	}
+	for _, n := range c.nodes {
+		n.full = false
+	}
+	c.run("abc", 2*noSpacePause)
+	c.putItem(0)
 	c.wantItems(1)
+}
+
+func TestPeeksDoNotCountAsUse(t *testing.T) {
+	c := newCache(t)
+	c.putItems(2)
+	c.run("abc", time.Second)
+	c.await(c.item(0).submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Peeks: true}}))
+	c.evictOnce("bac")
+	if got := c.item(0).read("abc"); got != missing {
+		t.Errorf("the oldest key has %s", got)
+	}
+}
+
+func TestYoungKeysAreSpared(t *testing.T) {
+	c := newCache(t)
+	c.putItems(1)
+	c.nodes["a"].SetCacheTargets([]core.CacheTarget{{Database: testCache, Bytes: []uint64{0}, MinIdle: 5 * time.Second}})
+	c.run("abc", 4*time.Second)
+	c.wantItems(1)
+	if idle := c.nodes["a"].TakeCacheReport().Caches[testCache].Idle; idle < 3*time.Second || idle > 5*time.Second {
+		t.Errorf("the shard reports the idle time %v", idle)
+	}
+	c.run("abc", 2*time.Second)
+	c.wantItems(0)
+}
+
+func TestTombstonesOfCacheAreErasedSoon(t *testing.T) {
+	for format, want := range map[core.Format]uint64{core.FormatCaches: 0, core.FormatCaches - 1: 1} {
+		c := newCache(t)
+		for _, name := range each("abc") {
+			c.setView(name, func(v *core.View) { v.Agreed = format })
+		}
+		c.putItems(1)
+		c.evictOnce("abc")
+		c.sweepOften()
+		if c.run("abc", soonErased); c.usage("a").Tombstones != want {
+			t.Errorf("with format %d the cache has %+v", format, c.usage("a"))
+		}
+	}
+}
+
+func TestCacheRefusesOnlyNewKeys(t *testing.T) {
+	c := newCache(t)
+	c.putItems(1)
+	for _, name := range each("abc") {
+		c.nodes[name].SetCacheTargets([]core.CacheTarget{{Database: testCache, RefusesKeys: true}})
+	}
+	c.item(0).set("abc", value("other"))
+	if r := c.await(c.item(1).create("a", "value")); r.Code != core.CodeStorageFull {
+		t.Errorf("a new key gets %v", r.Code)
+	}
 }
 
 func TestEvictionLeavesTombstoneOnlyWhileOwnerIsDown(t *testing.T) {

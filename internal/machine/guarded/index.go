@@ -62,6 +62,8 @@ func (r *record) index() indexed {
 	return indexed{v.Version, due}
 }
 
+func (r *record) hasDueEntry() bool { return r.index().due.kind != 0 }
+
 // hash returns the hash of a key in the tree. A deleted key has none, because some owners may have erased it already.
 func (x indexed) hash(key core.GuardedKey) merkle.Hash {
 	if x.version == 0 {
@@ -112,7 +114,9 @@ func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *cor
 	after := r.index()
 	m.updateIndexes(key, r.indexed, after, out)
 	r.indexed = after
-	return m.records.replace(key, old, r.encode(), out)
+	batch := m.records.replace(key, old, r.encode(), out)
+	out.Writes[len(out.Writes)-1].Headroom = m.headroom(key, r)
+	return batch
 }
 
 // removeRecord removes a record that was loaded.

@@ -48,8 +48,14 @@ type Space interface {
 	Reserve(key core.GuardedKey, bytes int, needed func() bool) bool
 	// HasSpace reports whether the disk is not full.
 	HasSpace() bool
-	// FitsReserve reports whether a full disk can still store so many bytes, and leave enough to its engine.
+	// IsFull reports whether the node's state is core.SpaceFull. HasSpace can also be false until the next measurement.
+	IsFull() bool
+	// FitsReserve reports whether a full disk can still store so many bytes, and leave enough to its engine. They may be negative.
 	FitsReserve(bytes int) bool
+	// MayRewrite reports whether a full disk can write a record of so many bytes again.
+	MayRewrite(bytes int) bool
+	// KeepsHeadroom returns core.Space.KeepsHeadroom.
+	KeepsHeadroom() bool
 }
 
 // Machine has the guarded keys of one shard.
@@ -146,6 +152,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.catchUp.restart(now, true)
 	}
 	m.updateContacts(before)
+	m.cacheIndex.changed = true // the report says which partitions have a majority
 	sameOwners := v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor
 	if !sameOwners || v.Agreed != before.Agreed {
 		m.planTrees()

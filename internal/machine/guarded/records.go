@@ -23,7 +23,7 @@ type record struct {
 	start  uint64
 	stored time.Duration
 	// born is the core.VoteClock.Run at which the value had the age 0, if ages says that it has a TTL. It may be negative.
-	// Without a value, it is when the state was stored, if the node had a due index.
+	// Without a value, it is keepOutcomes before the state may be erased, if the node had a due index.
 	ages  bool
 	born  time.Duration
 	state []byte

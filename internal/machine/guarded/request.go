@@ -183,12 +183,18 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 }
 
 func (r *request) message() *core.Propose {
-	message := &core.Propose{Key: r.key, Step: r.Guarded.Step}
+	message := &core.Propose{Key: r.key, Step: r.Guarded.Step, Peeks: r.peeks()}
 	if r.serial != 0 {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
 	return message
+}
+
+// peeks reports whether the owners should not count the request as a use of its key.
+func (r *request) peeks() bool {
+	isUse := !r.Guarded.Peeks && !r.Options.OnlyExpiry
+	return r.Op == core.OpGuardedGet && !isUse && r.m.view.Agreed >= core.FormatCaches
 }
 
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.

@@ -205,6 +205,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		return
 	}
 	if onlyReads {
+		question.Peeks = !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.Peeks })
 		r.step, r.running, r.waiting = reading, r.waiting, nil
 	} else {
 		lowest := m.firstBallot()
@@ -405,7 +406,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	r.expire(now)
 	for _, p := range r.waiting {
 		if p.Write != nil {
-			r.next.advance(p.start, p.Open)
+			r.next.advance(p.start, p.Open, r.m.keepFor(now, p))
 		}
 	}
 	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.rank(), a.rank()) })

@@ -15,9 +15,83 @@ import (
 // The pauses between them give that owner the time to learn a new guard.
 const voteTries = 6
 
-// fitsFullDisk reports whether a full disk accepts the next state in place of its own: a delete, a value that is no larger, or the
-// end of a hold, but no new hold.
-func fitsFullDisk(stored []byte, next *state) bool {
+const (
+	// senderBytes is about the size of a sender with one outcome, and ttlBytes what a TTL adds to a record.
+	senderBytes = 48
+	ttlBytes    = 32
+	// usualSenders is the number of senders that a key has headroom for: the process that has written it, and another one.
+	usualSenders = 2
+	// numberGrowth is how much longer the numbers in a state may be when a process renews its lock.
+	numberGrowth = 8
+)
+
+// fullDiskPromises reports whether a full disk gives its promise for a key of which it has the record own.
+func (m *Machine) fullDiskPromises(q *core.Prepare, own *record) bool {
+	if own.promised == 0 {
+		// The promise needs a new record. A node that has missed many keys would stop when clients delete them.
+		return q.Cleans && m.space.FitsReserve(recordBytes(q.Key))
+	}
+	// A promise writes the whole record again.
+	return (q.Cleans || valueIn(own.state).Exists()) && m.space.MayRewrite(len(own.state))
+}
+
+// fullDiskAccepts reports whether a full disk accepts the next state in place of its record own.
+func (m *Machine) fullDiskAccepts(q *core.Accept, own *record, next *state) bool {
+	switch {
+	case next.isEmpty():
+		// The owners erase it next, which is the only way in which the delete of a small value frees space. An owner that has
+		// missed the key gets a record until then, so the rounds that run at one time limit the space.
+		return true
+	case addsNoData(own.state, next):
+		if next.value.Exists() && !m.space.MayRewrite(len(q.State)) {
+			return false
+		}
+		// Even a delete or a new TTL adds an outcome and a due entry. Without this limit, enough of them would stop the node.
+		return m.space.FitsReserve(m.growth(q, own) - numberGrowth)
+	}
+	return q.UsesReserve && m.space.FitsReserve(len(q.State))
+}
+
+// growth returns by how many bytes the free space shrinks if a state replaces that of a record. It may be negative.
+func (m *Machine) growth(q *core.Accept, own *record) int {
+	next := &record{promised: q.Ballot, accepted: q.Ballot, state: q.State}
+	return m.spaceOf(q.Key, next) - m.spaceOf(q.Key, own)
+}
+
+// spaceOf returns the space that a record takes, with its due entry and its headroom.
+func (m *Machine) spaceOf(key core.GuardedKey, r *record) int {
+	if r.promised == 0 {
+		return 0
+	}
+	bytes := recordBytes(key) + len(r.state) + m.headroom(key, r)
+	if r.hasDueEntry() {
+		bytes += core.DueEntryBytes(key.Data())
+	}
+	return bytes
+}
+
+// recordBytes returns about the size of a record without its state.
+func recordBytes(key core.GuardedKey) int { return core.PairBytes + len(key.Data()) + 48 }
+
+// headroom returns the core.Write.Headroom of a record. It covers a change of the TTL through another node, and then a delete
+// through any node.
+func (m *Machine) headroom(key core.GuardedKey, r *record) int {
+	if !m.space.KeepsHeadroom() {
+		return 0
+	}
+	bytes := senderBytes * max(0, usualSenders-countSenders(r.state))
+	if headOf(r.state).value.Version != 0 {
+		bytes += senderBytes
+	}
+	if !r.hasDueEntry() {
+		bytes += core.DueEntryBytes(key.Data()) + ttlBytes
+	}
+	return bytes
+}
+
+// addsNoData reports whether the next state is a delete, a value that is no larger than the stored one, or the end of a hold, but
+// not a new hold.
+func addsNoData(stored []byte, next *state) bool {
 	own, _ := decodeState(stored)
 	switch {
 	case own.hold != nil && next.hold == nil:
@@ -26,11 +100,6 @@ func fitsFullDisk(stored []byte, next *state) bool {
 		return false
 	}
 	return !isLarger(&next.value, &own.value)
-}
-
-// fitsReserve reports whether a full disk accepts a state that needs space.
-func (m *Machine) fitsReserve(q *core.Accept) bool {
-	return q.UsesReserve && m.space.FitsReserve(len(q.State))
 }
 
 // needsSpace reports whether a full disk that stores a value would refuse the result of the proposal.

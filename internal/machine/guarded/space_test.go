@@ -106,6 +106,7 @@ func TestReserveHasLimits(t *testing.T) {
 		if bad := c.mustRead("ab", core.CodeStorageFull.String()); bad != "" {
 			t.Errorf("%s: %s", name, bad)
 		}
+		c.nodes["b"].keepsHeadroom = true
 		c.set("ab", core.GuardedValue{})
 	}
 }
@@ -132,4 +133,55 @@ func TestRefusedTransactionLeavesItsKeysReadable(t *testing.T) {
 		t.Errorf("the hold ends with %v", hold.Code)
 	}
 	c.want("1", "1")
+}
+
+// Each of these requests adds an outcome and a due entry, although it adds no data.
+func TestSmallChangesNeedHeadroomOrReserve(t *testing.T) {
+	expiring := value("x")
+	expiring.TTL, expiring.Expires = time.Hour, int64(time.Hour)
+	for name, next := range map[string]core.GuardedValue{"delete": {}, "new TTL": expiring} {
+		for _, test := range []struct {
+			keepsHeadroom, reserveUsed bool
+			want                       core.Code
+		}{{true, true, core.CodeOK}, {false, false, core.CodeOK}, {false, true, core.CodeStorageFull}} {
+			c := newCluster(t, "abc")
+			c.set("abc", value("x"))
+			for _, n := range c.nodes {
+				n.full, n.keepsHeadroom, n.reserveUsed = true, test.keepsHeadroom, test.reserveUsed
+			}
+			if r := c.await(c.write("b", core.GuardedWrite{Value: next})); r.Code != test.want {
+				t.Errorf("%s with %+v: %v", name, test, r.Code)
+			}
+		}
+	}
+}
+
+func TestFullOwnerStoresNoTombstoneForKeyThatItHasMissed(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.nodes["b"].full, c.nodes["b"].reserveUsed = true, true
+	c.set("abc", value("x"))
+	c.set("abc", core.GuardedValue{})
+	if n := c.countRecords("b", core.IsGuardedKey); n != 0 {
+		t.Errorf("the full disk has %d records", n)
+	}
+	if c.run("abc", keepOutcomes+2*duePause); c.countRecords("a", core.IsGuardedKey) != 0 {
+		t.Error("the full disk keeps the others from erasing the key")
+	}
+}
+
+// Each change writes the whole record again. Enough changes of large values would stop a node whose disk is full.
+func TestFullOwnersPaceRewrites(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("abc", value("x"))
+	for _, n := range c.nodes {
+		n.full, n.rewritesUsed = true, true
+	}
+	change := c.write("a", core.GuardedWrite{Value: value("y")})
+	c.run("abc", time.Second)
+	if change.Code != core.CodeStorageFull {
+		t.Errorf("the change ends with %v", change.Code)
+	}
+	if bad := c.mustRead("abc", "x"); bad != "" {
+		t.Error(bad)
+	}
 }

@@ -90,15 +90,30 @@ func (s *state) find(start uint64) *sender {
 	return nil
 }
 
-// advance notes that the writes of a process below a serial have ended, and drops their outcomes.
-func (s *state) advance(start, open uint64) {
-	switch from := s.find(start); {
-	case from == nil && s.size() < maxOutcomes:
-		s.senders = append(s.senders, sender{start: start, open: open, keep: keepOutcomes})
-	case from != nil && open > from.open:
-		from.open, from.keep = open, keepOutcomes
+// advance prepares for a write of a process, whose outcome must be kept for some time. It notes that the writes below a serial have
+// ended, and drops their outcomes.
+func (s *state) advance(start, open uint64, keep time.Duration) {
+	from := s.find(start)
+	if from == nil {
+		if s.size() < maxOutcomes {
+			s.senders = append(s.senders, sender{start: start, open: open, keep: keep})
+		}
+		return
+	}
+	from.keep = max(from.keep, keep) // an earlier write may have a later deadline
+	if open > from.open {
+		from.open = open
 		from.outcomes = slices.DeleteFunc(from.outcomes, func(o outcome) bool { return o.serial < open })
 	}
+}
+
+// keep returns for how long the state must be kept if it has no value, hold or receipt.
+func (s *state) keep() time.Duration {
+	longest := s.aborted
+	for i := range s.senders {
+		longest = max(longest, s.senders[i].keep)
+	}
+	return longest
 }
 
 // size returns the number of senders and outcomes.
@@ -137,7 +152,6 @@ func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Cod
 
 	// A failed condition is an outcome too. A late copy of the write could otherwise succeed after the key has
 	// changed, although its client was told that it has failed.
-	from.keep = keepOutcomes
 	from.outcomes = append(from.outcomes, done)
 	return done.result()
 }
@@ -248,6 +262,16 @@ func headOf(b []byte) state {
 	}
 	d := decoder{decode.NewReader(b)}
 	return d.head()
+}
+
+// countSenders returns the number of senders in an encoded state that was checked before.
+func countSenders(b []byte) int {
+	if len(b) == 0 {
+		return 0
+	}
+	d := decoder{decode.NewReader(b)}
+	d.head()
+	return int(d.Uvarint(maxOutcomes))
 }
 
 // head reads a state up to its senders.

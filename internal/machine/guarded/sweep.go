@@ -207,17 +207,17 @@ func (s *sweep) handleRecord(now core.Now, key core.GuardedKey, r *record, out *
 	case !s.isDue(now, key, r, s.turn()):
 	case found.hold != nil || len(found.receipts) > 0:
 		s.endTransactions(now, key, &found, out)
-	case s.reachesAllOwners() || found.value.Exists():
+	case m.reachesAllOwners(s.partition) || found.value.Exists():
 		s.running++
 		m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: s.swept}, out)
 	}
 }
 
-// reachesAllOwners reports whether a record of the present partition can be erased.
-func (s *sweep) reachesAllOwners() bool {
-	return !slices.ContainsFunc(s.m.view.Guard.Live[0].Owners(s.partition), func(d decision.Disk) bool {
-		_, ok := s.m.reach(d.Node)
-		return !ok || !s.m.hasDisk(d)
+// reachesAllOwners reports whether a record of a partition can be erased.
+func (m *Machine) reachesAllOwners(p ring.Partition) bool {
+	return !slices.ContainsFunc(m.view.Guard.Live[0].Owners(p), func(d decision.Disk) bool {
+		_, ok := m.reach(d.Node)
+		return !ok || !m.hasDisk(d)
 	})
 }
 

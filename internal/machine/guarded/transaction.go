@@ -119,16 +119,15 @@ func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
 
 // abort makes sure that a commit which expects a stamp fails.
 func (s *state) abort(expected, next uint64) {
-	if s.stamp != expected {
-		return
-	}
-
-	// The caller goes on to end a hold without its new value. If a late commit still succeeded, only a part of the
-	// transaction would take effect.
-	s.stamp = next
 	if expected == 0 {
-		// An erased record has the stamp 0 again, so the record stays for as long as the commit can arrive.
+		// An erased record has the stamp 0 again, so the record stays for as long as the commit can arrive. That is necessary even if
+		// a write has changed the stamp, because a cache erases it after seconds.
 		s.aborted = keepOutcomes
+	}
+	if s.stamp == expected {
+		// The caller goes on to end a hold without its new value. If a late commit still succeeded, only a part of the
+		// transaction would take effect.
+		s.stamp = next
 	}
 }
 

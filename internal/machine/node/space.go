@@ -27,20 +27,17 @@ func newGauge(o *Options) gauge {
 	return gauge{space: space.NewGauge(thresholds), shards: uint64(o.Shards)}
 }
 
-// measure handles a new measurement. The shards get it only if it changes what they may store.
+// measure handles a new measurement. The shards get it unless their space stays unlimited.
 func (g *gauge) measure(m core.SpaceReport) {
-	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need})
-	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards, Reserve: g.space.Reserve() / g.shards}
+	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need, Reusable: m.Reusable})
+	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: m.KeepsHeadroom}
 	_, full := g.space.Thresholds()
-	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && m.Left/2 <= full
+	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && g.space.Last().Left/2 <= full
 	if next.Allowance > uint64(share.Of(ampleSpace, int(g.shards))) {
 		next.Allowance = core.UnlimitedSpace
 	}
 	sameState := g.current != nil && next.State == g.current.State && next.NearlyFull == g.current.NearlyFull
 	if sameState && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace {
-		return
-	}
-	if sameState && next.Reserve == 0 && g.current.Reserve == 0 { // the shards may store nothing
 		return
 	}
 	g.measurements++

@@ -32,11 +32,12 @@ func TestSpaceIsDividedAmongShards(t *testing.T) {
 		state     core.SpaceState
 		allowance uint64
 	}{
-		{60 * mib, core.SpacePlenty, 25 * mib}, // half of 50 MiB, because there are two shards
-		{15 * mib, core.SpaceLow, 5 * mib / 2},
-		{9 * mib, core.SpaceFull, 0},
-		{11 * mib, core.SpaceFull, 0}, // the state ends at 12.5 MiB
-		{90 * mib, core.SpacePlenty, 40 * mib},
+		{60 * mib, core.SpacePlenty, 55 * mib / 2}, // there are two shards, and the engine keeps 5 MiB
+		{15 * mib, core.SpaceLow, 5 * mib},
+		{10*mib + 2, core.SpaceLow, 5*mib/2 + 1}, // writes must be able to cross the threshold, or the status would never say full
+		{9 * mib, core.SpaceFull, 2 * mib},
+		{11 * mib, core.SpaceFull, 3 * mib}, // the state ends at 12.5 MiB
+		{90 * mib, core.SpacePlenty, 85 * mib / 2},
 	} {
 		if got := measure(c, step.left); got != nil {
 			v = got
@@ -55,7 +56,7 @@ func TestSpaceIsDividedAmongShards(t *testing.T) {
 func TestReserveFollowsTheMeasurements(t *testing.T) {
 	c, _ := newServingControl(t, setThresholds)
 	for _, step := range []struct{ left, reserve uint64 }{{9 * mib, 2 * mib}, {7 * mib, mib}, {4 * mib, 0}, {7 * mib, mib}} {
-		if v := measure(c, step.left); v == nil || v.Space.Reserve != step.reserve {
+		if v := measure(c, step.left); v == nil || v.Space.Allowance != step.reserve {
 			t.Errorf("%d bytes left: the shards get no view with a reserve of %d", step.left, step.reserve)
 		}
 	}

@@ -5,9 +5,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// recordOverhead is the approximate size of a record without its key and versions: the
-// clock, and the engine's own data.
-const recordOverhead = 256
+const (
+	// pairsPerKey is the number of pairs that a client's key may need: its record, its due entry, and its entry in the index of rows or
+	// of a cache. pairBytes is the size of each beside the key and the versions.
+	pairsPerKey = 3
+	pairBytes   = core.PairBytes + 32
+
+	// A tombstone can be larger than the value that it replaces, because it may add an actor to the clock. The difference is usually
+	// below tombstoneGrowth, and with long node IDs below maxTombstoneGrowth.
+	tombstoneGrowth    = 64
+	maxTombstoneGrowth = 128
+
+	// rewriteBytes is how much a shard without a reserve may write again in the time of two measurements. That is enough to renew
+	// locks and to delete, and little enough for the engine to remove the old records meanwhile.
+	rewriteBytes = 256 << 10
+)
 
 // space limits the data that this shard stores.
 type space struct {
@@ -32,13 +44,15 @@ func (r *Replica) SetSpace(latest *core.Space) {
 	}
 }
 
-// HasSpace reports whether this shard accepts data that needs more space. If not, it
-// still accepts changes that free space.
+// HasSpace reports whether this shard accepts new data. If not, it still accepts deletes.
 func (r *Replica) HasSpace() bool { return r.space.has(0) }
+
+// IsFull reports whether the node is full.
+func (r *Replica) IsFull() bool { return r.space.State == core.SpaceFull }
 
 // Reserve reports whether a record of a guarded key may be written, and counts its bytes. Without space it asks needed.
 func (r *Replica) Reserve(key core.GuardedKey, bytes int, needed func() bool) bool {
-	need := uint64(len(key.Data()) + bytes + recordOverhead)
+	need := footprint(len(key.Data()), bytes)
 	if !r.space.has(need) && !needed() {
 		r.space.refused++
 		return false
@@ -47,38 +61,44 @@ func (r *Replica) Reserve(key core.GuardedKey, bytes int, needed func() bool) bo
 	return true
 }
 
-// FitsReserve reports whether so many bytes fit into the space that a full node has left for reads of guarded keys.
-func (r *Replica) FitsReserve(bytes int) bool {
-	return r.space.used+r.space.usedBefore+uint64(bytes) <= r.space.Reserve
+// FitsReserve reports whether a full node can let its store grow by so many bytes, which may be negative.
+func (r *Replica) FitsReserve(bytes int) bool { return bytes <= 0 || r.space.fits(uint64(bytes)) }
+
+// MayRewrite reports whether a full node may replace a record by one of the same size. On a disk, the old record takes space until the
+// engine compacts it.
+func (r *Replica) MayRewrite(bytes int) bool {
+	s := &r.space
+	// The last record may exceed rewriteBytes. Otherwise a larger value could never be deleted, because that takes a promise.
+	return s.KeepsHeadroom || s.fits(uint64(bytes)) || s.used+s.usedBefore < rewriteBytes
 }
+
+// KeepsHeadroom returns core.Space.KeepsHeadroom.
+func (r *Replica) KeepsHeadroom() bool { return r.space.KeepsHeadroom }
 
 // SpaceRefusals returns how often data was refused for lack of space since the start.
 func (r *Replica) SpaceRefusals() uint64 { return r.space.refused }
 
-// has reports whether the given number of bytes may be stored.
+// footprint returns the most that a write of a record adds to the store, with its index entries.
+func footprint(keyBytes, size int) uint64 { return uint64(size + pairsPerKey*(keyBytes+pairBytes)) }
+
+// has reports whether so many bytes of new data may be stored.
 func (s *space) has(bytes uint64) bool {
-	switch {
-	case s.Allowance == core.UnlimitedSpace:
-		return true
-	case s.State == core.SpaceFull:
-		// The engine needs the disk space that is left. If new data used it up, the node would stop.
-		return false
-	}
-	return s.used+s.usedBefore+bytes <= s.Allowance
+	// Deletes and the engine need the space that a full node has left. If new data used it up, the node would stop.
+	return s.State != core.SpaceFull && s.fits(bytes)
 }
 
-// reserve reports whether a key's set may change from before to after, and counts the
-// bytes that this needs. A change to fewer values with no more bytes is always allowed.
-// It frees space when the engine reclaims the old data, and there cannot be many such
-// changes, because each removes a value.
+// fits reports whether so many bytes are within the allowance.
+func (s *space) fits(bytes uint64) bool {
+	return s.Allowance == core.UnlimitedSpace || s.used+s.usedBefore+bytes <= s.Allowance
+}
+
+// reserve reports whether a key's set may change from before to after, and counts the bytes that this needs.
 func (s *space) reserve(key core.Key, before, after version.Siblings) bool {
-	if s.Allowance == core.UnlimitedSpace {
+	if s.Allowance == core.UnlimitedSpace && s.State != core.SpaceFull {
 		return true
 	}
-	size := after.Size()
-	need := uint64(key.Len() + size + recordOverhead)
-	frees := len(after.Live()) < len(before.Live()) && size <= before.Size()
-	if !frees && !s.has(need) {
+	need := footprint(key.Len(), after.Size())
+	if !s.has(need) && !s.fitsDelete(key, before, after) {
 		s.refused++
 		return false
 	}
@@ -86,9 +106,42 @@ func (s *space) reserve(key core.Key, before, after version.Siblings) bool {
 	return true
 }
 
+// fitsDelete reports whether a change removes values, and a full node has space for what it adds instead. There cannot be many such
+// changes, because each removes a value.
+func (s *space) fitsDelete(key core.Key, before, after version.Siblings) bool {
+	growth, left := after.Size()-before.Size(), len(after.Live())
+	if left >= len(before.Live()) || growth > maxTombstoneGrowth {
+		return false
+	}
+	if left == 0 {
+		growth += core.DueEntryBytes(key.Data())
+	}
+	// The tombstone of a small value needs more space than the value. Without this limit, deleting many of them would stop the node.
+	return s.KeepsHeadroom || growth <= 0 || s.fits(uint64(growth))
+}
+
+// headroom returns the core.Write.Headroom of a replica.
+func (s *space) headroom(dataKey []byte, set version.Siblings) int {
+	if !s.KeepsHeadroom {
+		return 0
+	}
+	live := set.Live()
+	if len(live) == 0 {
+		return 0
+	}
+	growth := tombstoneGrowth
+	if live[0].Expires == 0 { // otherwise the tombstone takes over its due entry
+		growth += core.DueEntryBytes(dataKey)
+	}
+	for i := 0; i < len(live) && growth > 0; i++ {
+		growth -= len(live[i].Data)
+	}
+	return max(0, growth)
+}
+
 // take counts the bytes of a record, if there is space for them.
 func (s *space) take(key core.Key, size int) bool {
-	need := uint64(key.Len() + size + recordOverhead)
+	need := footprint(key.Len(), size)
 	if !s.has(need) {
 		return false
 	}

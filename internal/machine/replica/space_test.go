@@ -29,7 +29,7 @@ func (h *harness) write(value string, ctx version.Clock, tombstone bool) core.Co
 // else.
 func TestFullReplica(t *testing.T) {
 	h := newHarness(t)
-	first := h.put("k", strings.Repeat("v", 100), version.Clock{})
+	first := h.put("k", strings.Repeat("v", 200), version.Clock{})
 	h.commit()
 	h.setMeasurement(core.SpaceFull, 0)
 	if h.HasSpace() {
@@ -101,15 +101,56 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 	}
 }
 
+// The tombstone of a small value needs more space than the value. It takes that from its headroom, or else from the reserve.
+func TestDeleteOfSmallValueNeedsSpace(t *testing.T) {
+	for name, test := range map[string]struct {
+		space core.Space
+		want  core.Code
+	}{
+		"reserve":    {core.Space{Allowance: 1000}, core.CodeOK},
+		"no reserve": {core.Space{}, core.CodeStorageFull},
+		"headroom":   {core.Space{KeepsHeadroom: true}, core.CodeOK},
+	} {
+		h := newHarness(t)
+		first := h.put("k", "v", version.Clock{})
+		h.commit()
+		test.space.State, test.space.Measurement = core.SpaceFull, 1
+		h.SetSpace(&test.space)
+		if code := h.write("", first.Context, true); code != test.want {
+			t.Errorf("%s: the delete ends with %v; want %v", name, code, test.want)
+		}
+	}
+}
+
 func TestStoredBytesUseUpTheReserve(t *testing.T) {
 	h := newHarness(t)
 	const size = 6000
-	h.SetSpace(&core.Space{State: core.SpaceFull, Reserve: 10_000, Measurement: 1})
+	h.SetSpace(&core.Space{State: core.SpaceFull, Allowance: 10_000, Measurement: 1})
 	key := core.NewGuardedKey(1, core.NewKey("k"))
 	for i, want := range []bool{true, false} {
 		if got := h.Reserve(key, size, func() bool { return h.FitsReserve(size) }); got != want {
 			t.Errorf("record %d is stored: %v", i, got)
 		}
+	}
+}
+
+func TestRewritesArePacedWithoutReserve(t *testing.T) {
+	h := newHarness(t)
+	key := core.NewGuardedKey(1, core.NewKey("k"))
+	rewrite := func(bytes int) bool {
+		return h.Reserve(key, bytes, func() bool { return h.MayRewrite(bytes) })
+	}
+	h.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 1})
+	if !rewrite(100) || !rewrite(1<<20) {
+		t.Error("the first records are refused")
+	}
+	if rewrite(100) {
+		t.Error("a record is written again before the engine has had time to free space")
+	}
+	h.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 2})
+	h.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 3})
+	if !rewrite(100) {
+		t.Error("after two measurements, a small record is still refused")
 	}
 }
 

@@ -70,7 +70,9 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)
 	r.store.replaces(before.set.Clock)
-	out.Writes[len(out.Writes)-1].Frees = max(0, before.set.Size()-after.set.Size())
+	written := &out.Writes[len(out.Writes)-1]
+	written.Frees = max(0, before.set.Size()-after.set.Size())
+	written.Headroom = r.space.headroom(dataKey, after.set)
 }
 
 // updateTree updates the hash tree for a change of a key, and the saved tree in

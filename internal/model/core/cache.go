@@ -16,6 +16,12 @@ const (
 	// MaxCacheDelay is the longest time by which a write is slowed down because writers outrun eviction.
 	MaxCacheDelay = 500 * time.Millisecond
 
+	// MinCacheTombstoneAge is for how long a deleted or evicted key of a cache keeps its stamp at least, after the latest write.
+	MinCacheTombstoneAge = 8 * time.Second
+
+	// TombstoneBytes is about the memory of a guarded key's tombstone with a short name, including its due entry.
+	TombstoneBytes = 400
+
 	// MaxCacheLimitsBytes is more than the length of any result of CacheLimits.String.
 	MaxCacheLimitsBytes = 512
 )
@@ -91,7 +97,7 @@ type CacheState uint8
 const (
 	CacheActive     CacheState = iota
 	CacheCounting              // some partitions are not indexed yet, so the sizes are too low
-	CacheCatchingUp            // the node may have missed writes, and evicts nothing
+	CacheCatchingUp            // the node may have missed writes, and evicts only in the partitions that it has compared
 	CacheUpgrading             // the members have not agreed on FormatRestarts, so nothing is counted or evicted
 )
 
@@ -100,18 +106,55 @@ func (s CacheState) String() string {
 	return [...]string{"active", "counting", "catching_up", "upgrading"}[s]
 }
 
-// CacheReport is what a shard tells Control about its caches.
-type CacheReport struct {
-	State      CacheState
-	Partitions int // that Usage covers
-	Usage      [MaxDatabase + 1]CacheUsage
+// CacheObstacle says why a node does not keep the limit of a cache. If there are several, the highest one counts.
+type CacheObstacle uint8
+
+// The obstacles.
+const (
+	NoObstacle         CacheObstacle = iota
+	ObstacleFailing                  // the rounds fail, or transactions hold the keys
+	ObstacleCatchingUp               // the keys are in partitions that the node has not compared since it was away
+	ObstacleNoMajority               // the keys are in partitions without a majority of their owners
+	ObstacleTombstones               // the tombstones need the space that is left, so the node refuses new keys
+	CacheObstacles                   // the number of these values
+)
+
+// String returns the name of the obstacle, as in status and metrics.
+func (o CacheObstacle) String() string {
+	return [...]string{"", "evictions_fail", "catching_up", "no_majority", "tombstones"}[o]
 }
 
-// CacheTarget tells the shards how far to shrink a cache that exceeds its limit. It is immutable.
+// CacheReport is what a shard tells Control about its caches.
+type CacheReport struct {
+	State CacheState
+	// KeepsTombstones says that the shard has tombstones that it cannot erase, because an owner is missing or the owners change.
+	KeepsTombstones bool
+	Caches          [MaxDatabase + 1]ShardCache
+}
+
+// ShardCache describes one cache at one shard.
+type ShardCache struct {
+	CacheUsage
+	// Behind is the part of Bytes that may have been deleted while the node was away.
+	Behind uint64
+	// Evictable is the part of Bytes that the shard can evict at present. Obstacle says why it cannot evict the rest.
+	Evictable uint64
+	Obstacle  CacheObstacle
+	// Idle is for how long the shard's next victims have not been used, by its latest sample. It is 0 before the first sample.
+	Idle time.Duration
+}
+
+// CacheTarget tells the shards what to do about a cache that exceeds its limit, or has many tombstones. It is immutable.
 type CacheTarget struct {
 	Database uint8
-	Bytes    []uint64      // by shard; UnlimitedSpace if the shard need not evict
-	Delay    time.Duration // for each write, at most MaxCacheDelay; 0: eviction keeps up
+	Bytes    []uint64 // by shard; UnlimitedSpace if the shard need not evict
+	// MinIdle spares the keys that were used more recently, because other shards have older ones.
+	MinIdle time.Duration
+	Delay   time.Duration // for each write, at most MaxCacheDelay; 0: eviction keeps up
+	// SweepsOften says that the tombstones should be erased as soon as they are due.
+	SweepsOften bool
+	// RefusesKeys says that the shards store no further record, because each would end as a tombstone.
+	RefusesKeys bool
 }
 
 // CacheStatus describes a cache at one node.
@@ -119,6 +162,7 @@ type CacheStatus struct {
 	CacheUsage
 	Database uint8
 	State    CacheState
+	Obstacle CacheObstacle
 	Limit    uint64        // the configured one
 	Allowed  uint64        // Limit, or less while the disk is low on space
 	Delay    time.Duration // as in CacheTarget

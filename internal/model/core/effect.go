@@ -120,6 +120,9 @@ type Write struct {
 	Frees int
 	// Kept is the length of the key's previous value, if Value continues it in the same memory. An engine may then log only the rest.
 	Kept int
+	// Headroom is about by how many bytes a delete of the client's key, or a change of its TTL, would make the store grow. It is set
+	// only with Space.KeepsHeadroom, and lasts until the next write of Key.
+	Headroom int
 }
 
 // JoinAppends removes the writes of a batch that a later one continues. Otherwise an engine that ignores Kept would write a large record

@@ -177,6 +177,8 @@ type Guarded struct {
 	Step     *GuardedStep // nil unless the request is part of a transaction; it replaces the condition of Write
 	// Until is a Mono at which the step ends at the latest, however late it has reached the node; 0: only Request.Deadline counts.
 	Until time.Duration
+	// Peeks says that an OpGuardedGet does not count as a use of its key, so it does not keep a cache from evicting the key.
+	Peeks bool
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After GuardedKey

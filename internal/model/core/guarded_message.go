@@ -39,6 +39,7 @@ type (
 		// BeginBy is the Mono of the receiver's process Start from which the request is not executed; 0: there is no limit.
 		Start   uint64
 		BeginBy time.Duration
+		Peeks   bool // as in Guarded; from FormatCaches on
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
@@ -61,6 +62,8 @@ type (
 		First, Last Ballot
 		// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then a full disk promises too.
 		Cleans bool
+		// Peeks says that the read is only for requests with Propose.Peeks.
+		Peeks bool
 	}
 	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
 	Prepared struct {

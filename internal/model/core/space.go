@@ -7,7 +7,7 @@ type SpaceState uint8
 const (
 	SpacePlenty SpaceState = iota
 	SpaceLow               // the node stores everything, but the operator should free space
-	SpaceFull              // the node stores only what frees space
+	SpaceFull              // the node stores no new data
 )
 
 // String returns the name of the state, as in status and metrics.
@@ -29,7 +29,17 @@ type SpaceReport struct {
 	// Need is the number of bytes that the engine itself may need temporarily, for its logs and
 	// to free space.
 	Need uint64
+	// Reusable is the free space in the engine's files. Left does not include it.
+	Reusable uint64
+	// KeepsHeadroom says that Left does not include the Write.Headroom of the stored keys. Engines with a disk do not know it.
+	KeepsHeadroom bool
 }
+
+// PairBytes is the most that an engine needs for a stored pair, beside its key and value.
+const PairBytes = 112
+
+// DueEntryBytes returns the space that a record's entry in a due index needs.
+func DueEntryBytes(storeKey []byte) int { return PairBytes + dueHeaderBytes + len(storeKey) }
 
 // UnlimitedSpace is the Allowance of a shard without a limit.
 const UnlimitedSpace = ^uint64(0)
@@ -39,11 +49,11 @@ type Space struct {
 	State SpaceState
 	// NearlyFull is set if the space is low, and at most twice that at which the node is full.
 	NearlyFull bool
-	// Allowance is the number of bytes that the shard may store until the next measurement, or
-	// UnlimitedSpace.
+	// Allowance is the number of bytes that the shard may store until the next measurement, or UnlimitedSpace. In the state
+	// SpaceFull it is the reserve, which is only for deletes and for what keeps guarded keys usable.
 	Allowance uint64
-	// Reserve is the higher limit that replaces Allowance for data without which a guarded key cannot be read.
-	Reserve uint64
+	// KeepsHeadroom is as in SpaceReport.
+	KeepsHeadroom bool
 	// Measurement is the number of the measurement. A shard takes each Allowance once.
 	Measurement uint64
 }

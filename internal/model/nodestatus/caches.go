@@ -15,7 +15,7 @@ import (
 // Cache describes a database with a size limit at one node.
 type Cache struct {
 	Database int `json:"database"` // 2 to 15
-	// State is active, counting (the size is still too low), catching_up (only the other owners evict) or upgrading (nothing is
+	// State is active, counting (the size is still too low), catching_up (the node evicts only in the partitions that it has compared) or upgrading (nothing is
 	// evicted until the upgrade from release 0.7 or earlier is complete).
 	State        string `json:"state"`
 	Bytes        uint64 `json:"bytes"`         // of the keys and values that the node stores
@@ -29,6 +29,9 @@ type Cache struct {
 	DelayedWrites uint64 `json:"delayed_writes"`
 	// WriteDelay is the time by which each write is slowed down at present, in milliseconds.
 	WriteDelay float64 `json:"write_delay_ms"`
+	// Obstacle says why the cache does not keep its limit: no_majority, catching_up or evictions_fail if it has evicted nothing for
+	// 10 s, or tombstones if the node refuses new keys.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // String returns the line for dynamo status.
@@ -42,6 +45,7 @@ func cachesOf(st *core.ClusterStatus) (caches []Cache) {
 		caches = append(caches, Cache{
 			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,
 			Tombstones: c.Tombstones, Evictions: c.Evictions, DelayedWrites: c.Delayed, WriteDelay: float64(c.Delay) / float64(time.Millisecond),
+			Obstacle: c.Obstacle.String(),
 		})
 	}
 	return caches
@@ -73,9 +77,21 @@ func (n *noteList) addCaches(st *Status) {
 		n.when(c.State == core.CacheCounting.String(), "this node is still measuring the size of database %d", c.Database)
 		n.when(c.AllowedBytes < c.LimitBytes, "this node limits database %d to %s, because its disk is low on space", c.Database, space.Size(c.AllowedBytes))
 		n.when(c.WriteDelay >= 1, "writes to database %d are slowed down by %.0f ms, because they outrun eviction", c.Database, c.WriteDelay)
+		n.when(c.Obstacle != "", "database %d %s", c.Database, describeObstacle(c.Obstacle))
 		n.when(hasDeadOwner && c.Tombstones > 0, "database %d has %s of evicted or deleted keys; their number grows until the dead nodes return or are removed",
 			c.Database, plural(c.Tombstones, "tombstone"))
 	}
+}
+
+// describeObstacle returns what an obstacle means for a database.
+func describeObstacle(name string) string {
+	const stuck = "exceeds its limit and cannot evict, because "
+	return map[string]string{
+		core.ObstacleFailing.String():    stuck + "the evictions fail; look for overloaded nodes and full disks",
+		core.ObstacleCatchingUp.String(): stuck + "this node has not caught up with the other owners",
+		core.ObstacleNoMajority.String(): stuck + "some partitions lack a majority of their owners",
+		core.ObstacleTombstones.String(): "refuses new keys, because space is low and the tombstones of its evicted keys are not removed yet",
+	}[name]
 }
 
 // describeCacheLimits groups the nodes by their limits, as in "2=1GiB at n1, n2; none at n3".

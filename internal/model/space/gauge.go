@@ -15,6 +15,10 @@ const (
 	// to 1/4 of the storage. On a small disk the engine gets less than it asks for.
 	maxNeedShare = 4
 
+	// needReserveShare is the reserve for deletes that the full threshold has above the need of the engine: 1/2 of that need.
+	// If the storage is too small for both, the reserve is minReserveShare: 1/5 of the threshold.
+	needReserveShare, minReserveShare = 2, 5
+
 	// recoverShare is how far the free space must rise above a threshold before its
 	// state ends: 1/4 of the threshold. A node that has just stopped storing new data
 	// still uses less than this.
@@ -24,7 +28,11 @@ const (
 	// of the full one, so that an operator has time to react.
 	minLowShare = 2
 
-	// maxUntouched limits the free space that Reserve leaves to the engine. It is half of
+	// growthShare is the free space of the file system down to which Measurement.Reusable counts: 1/4 of the full threshold. That is
+	// less than deletes leave.
+	growthShare = 4
+
+	// maxUntouched limits the free space that Allowance leaves to the engine. It is half of
 	// the default full threshold.
 	maxUntouched = 1 << 30
 )
@@ -55,6 +63,8 @@ type Measurement struct {
 	// Need is what the engine may need temporarily, in addition to the data that it
 	// stores.
 	Need uint64
+	// Reusable is the free space in the engine's files. Gauge.Measure adds it to Left.
+	Reusable uint64
 }
 
 // Gauge derives the state from the measurements. Use NewGauge.
@@ -72,6 +82,11 @@ func (g *Gauge) Measure(m Measurement) (changed bool) {
 	g.last = m
 	before := g.state
 	low, full := g.Thresholds()
+	// A large value may fit into none of the gaps in a file. So the gaps count only while the file can still grow.
+	if m.Left > full/growthShare {
+		m.Left += m.Reusable
+		g.last = m
+	}
 	switch {
 	case m.Left <= full, before == Full && m.Left <= full+full/recoverShare:
 		g.state = Full
@@ -92,25 +107,18 @@ func (g *Gauge) Last() Measurement { return g.last }
 // Thresholds returns the thresholds in bytes, for the total size and the need of the
 // latest measurement.
 func (g *Gauge) Thresholds() (low, full uint64) {
-	total := g.last.Total
-	full = max(g.thresholds.Full.in(total), min(g.last.Need, total/maxNeedShare))
+	total, need := g.last.Total, g.last.Need
+	full = max(g.thresholds.Full.in(total), min(need+need/needReserveShare, total/maxNeedShare))
 	low = max(g.thresholds.Low.in(total), full+full/minLowShare)
 	return low, full
 }
 
-// Available returns how many bytes can be stored before the state becomes Full.
-func (g *Gauge) Available() uint64 {
-	if _, full := g.Thresholds(); g.state != Full && g.last.Left > full {
-		return g.last.Left - full
-	}
-	return 0
-}
-
-// Reserve is Available for data that even a full node must store. It leaves half of the
-// full threshold free, because a node stops when its disk has no space at all.
-func (g *Gauge) Reserve() uint64 {
+// Allowance returns how many bytes the node may still store. It leaves half of the full threshold free, or what the engine needs,
+// because a node stops when its disk has no space at all. It does not end at the threshold, or the node would refuse writes without
+// ever becoming Full.
+func (g *Gauge) Allowance() uint64 {
 	_, full := g.Thresholds()
-	untouched := min(full/2, maxUntouched)
+	untouched := max(min(full/2, maxUntouched), min(g.last.Need, full-full/minReserveShare))
 	if g.last.Left <= untouched {
 		return 0
 	}

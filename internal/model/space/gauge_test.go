@@ -24,7 +24,7 @@ func TestThresholdsForAllSizes(t *testing.T) {
 	}{
 		{"a memory of 64 MiB", Measurement{Total: 64 * mib}, 10066329, 3355443},
 		{"a disk of 64 MiB, smaller than the need of the engine", Measurement{Total: 64 * mib, Need: 70 * mib}, 24 * mib, 16 * mib},
-		{"a disk of 1 GiB", Measurement{Total: gib, Need: 70 * mib}, 161061273, 70 * mib},
+		{"a disk of 1 GiB", Measurement{Total: gib, Need: 70 * mib}, 165150720, 105 * mib},
 		{"a disk of 100 GiB", Measurement{Total: 100 * gib, Need: 70 * mib}, 15 * gib, 2 * gib},
 		{"a disk of 10 TiB", Measurement{Total: 10 * tib, Need: 70 * mib}, 20 * gib, 2 * gib},
 		{"a storage without any space", Measurement{}, 0, 0},
@@ -43,26 +43,26 @@ func TestStateRecovers(t *testing.T) {
 	for i, step := range []struct {
 		left      uint64
 		state     State
-		available uint64
+		allowance uint64
 	}{
-		{1000, Plenty, 900},
-		{201, Plenty, 101},
-		{200, Low, 100},
-		{250, Low, 150}, // not far enough above the threshold
-		{251, Plenty, 151},
-		{100, Full, 0},
-		{125, Full, 0}, // the same
-		{126, Low, 26},
-		{99, Full, 0},
+		{1000, Plenty, 950},
+		{201, Plenty, 151},
+		{200, Low, 150},
+		{250, Low, 200}, // not far enough above the threshold
+		{251, Plenty, 201},
+		{100, Full, 50},
+		{125, Full, 75}, // the same
+		{126, Low, 76},
+		{99, Full, 49},
 		{0, Full, 0},
-		{251, Plenty, 151}, // from full to plenty in one step
+		{251, Plenty, 201}, // from full to plenty in one step
 	} {
 		before := g.State()
 		if changed := g.Measure(Measurement{Left: step.left, Total: 1000}); changed != (before != step.state) {
 			t.Errorf("step %d: changed is %v, from %d to %d", i, changed, before, step.state)
 		}
-		if g.State() != step.state || g.Available() != step.available {
-			t.Errorf("step %d: %d left: state %d with %d available, want %d with %d", i, step.left, g.State(), g.Available(), step.state, step.available)
+		if g.State() != step.state || g.Allowance() != step.allowance {
+			t.Errorf("step %d: %d left: state %d with %d available, want %d with %d", i, step.left, g.State(), g.Allowance(), step.state, step.allowance)
 		}
 	}
 }
@@ -85,8 +85,8 @@ func TestGaugeProperties(t *testing.T) {
 				t.Fatalf("the low threshold %d is below the full threshold %d", low, full)
 			case m.Left <= full && g.State() != Full, m.Left <= low && g.State() == Plenty:
 				t.Fatalf("state %d with %d left, thresholds %d and %d", g.State(), m.Left, low, full)
-			case g.Available() > m.Left-min(m.Left, full):
-				t.Fatalf("%d of %d bytes are available, full at %d", g.Available(), m.Left, full)
+			case g.Allowance() > m.Left-min(m.Left, full/2, maxUntouched):
+				t.Fatalf("%d of %d bytes are available, full at %d", g.Allowance(), m.Left, full)
 			}
 			empty := Measurement{Left: total, Total: total, Need: need}
 			again := *g
@@ -96,4 +96,28 @@ func TestGaugeProperties(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestReusableSpaceCountsWhileFilesCanGrow(t *testing.T) {
+	g := NewGauge(Thresholds{Low: Threshold{Bytes: 200, Share: 0.5}, Full: Threshold{Bytes: 100, Share: 0.5}})
+	if g.Measure(Measurement{Left: 50, Reusable: 500, Total: 1000}); g.State() != Plenty || g.Last().Left != 550 {
+		t.Errorf("the state is %v, with %d bytes", g.State(), g.Last().Left)
+	}
+	if g.Measure(Measurement{Left: 25, Reusable: 500, Total: 1000}); g.State() != Full || g.Allowance() != 0 {
+		t.Errorf("with a full file system the state is %v, and the allowance %d", g.State(), g.Allowance())
+	}
+}
+
+func TestAllowanceLeavesTheNeedOfTheEngine(t *testing.T) {
+	for _, c := range []struct{ total, need, untouched uint64 }{
+		{gib, 70 * mib, 70 * mib},
+		{80 * mib, 70 * mib, 16 * mib}, // the threshold is 20 MiB, and deletes get a fifth of it
+		{100 * gib, 70 * mib, gib},
+	} {
+		g := NewGauge(DefaultThresholds())
+		g.Measure(Measurement{Left: c.total, Total: c.total, Need: c.need})
+		if got := c.total - g.Allowance(); got != c.untouched {
+			t.Errorf("of %d bytes, %d are left to the engine; want %d", c.total, got, c.untouched)
+		}
+	}
 }

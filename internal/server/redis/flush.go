@@ -24,6 +24,9 @@ const (
 	flushTries = 4
 	flushPause = 250 * time.Millisecond
 
+	// flushSpaceWait is how long a delete of FLUSHDB waits for disk space. It is longer than the tombstones of guarded keys stay.
+	flushSpaceWait = 5 * time.Minute
+
 	useFlushable = "keep the cache in a database from 2 to 15, or delete the keys that SCAN finds"
 )
 
@@ -163,11 +166,18 @@ func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []b
 
 // retryForFlush repeats a request until it succeeds, the node stops or the tries are used up.
 func (c *call) retryForFlush(request func() (core.Result, error)) error {
-	for try := 1; ; try++ {
-		switch r, err := request(); {
-		case err != nil, r.Code == core.CodeOK:
+	began := time.Now()
+	for failures := 0; ; {
+		r, err := request()
+		if err != nil || r.Code == core.CodeOK {
 			return err
-		case try == flushTries, r.Code == core.CodeStopped:
+		}
+		// The tombstones of the earlier deletes may have used up the reserve of a full disk. Their removal frees more than they took.
+		awaitsSpace := r.Code == core.CodeStorageFull && time.Since(began) < flushSpaceWait
+		if !awaitsSpace {
+			failures++
+		}
+		if failures == flushTries || r.Code == core.CodeStopped {
 			return r.Code.Info().Err
 		}
 		select {

@@ -182,7 +182,7 @@ func (l *listing) hasType(key []byte) bool {
 	s := l.call.session.server
 	q := &core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: core.Options{Typed: true}}
 	if l.call.database != 0 {
-		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database}}
+		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database, Peeks: true}}
 	}
 	q.Connection = l.call.connection()
 	q.Background = true

@@ -66,7 +66,6 @@ func open(path string, o Options) (*library, error) {
 			InitialMmapSize: mapBytes,
 			MaxSize:         o.MaxBytes,
 			FreelistType:    bbolt.FreelistMapType,
-			NoStatistics:    true,
 		})
 		return err
 	})
@@ -234,7 +233,8 @@ func (s snapshot) Close() { _ = s.tx.Rollback() } // fails only if the transacti
 // Stats implements grouped.Library. MemoryBytes is the size of one page, because the
 // system manages the rest of the mapped file.
 func (l *library) Stats() storage.Stats {
-	s := storage.Stats{Keys: -1, MemoryBytes: int64(l.db.Info().PageSize)}
+	page := int64(l.db.Info().PageSize)
+	s := storage.Stats{Keys: -1, MemoryBytes: page, ReusableBytes: page * int64(l.db.Stats().FreePageN)}
 	if info, err := os.Stat(l.db.Path()); err == nil {
 		s.DiskBytes = info.Size()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -36,3 +37,22 @@ func TestEngine(t *testing.T) { storagetest.Run(t, open) }
 func TestModel(t *testing.T) { storagetest.Model(t, open) }
 
 func BenchmarkEngine(b *testing.B) { storagetest.Bench(b, open) }
+
+func TestDeletedDataIsReusable(t *testing.T) {
+	const valueBytes = 1 << 20
+	e := open(t)
+	// The pages that a transaction frees become reusable with the next one.
+	for _, w := range []core.Write{{Key: []byte("a"), Value: make([]byte, valueBytes)}, {Key: []byte("a"), Delete: true}, {Key: []byte("b")}} {
+		done := make(chan error, 1)
+		e.Commit([]core.Write{w}, core.Sync, func(err error) { done <- err })
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := e.Stats().ReusableBytes; got < valueBytes*9/10 {
+		t.Errorf("%d bytes are reusable", got)
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

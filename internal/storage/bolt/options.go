@@ -39,6 +39,7 @@ func Driver() storage.Driver {
 		CopyRoom: copyRoom,
 		Check:    Check,
 		Need:     growBytes,
+		Reuses:   true,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			if o.FS != vfs.OS() {
 				return nil, errors.New("bolt: only the operating system's file system is supported; use another engine on this one")

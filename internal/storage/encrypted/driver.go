@@ -18,6 +18,7 @@ func Add(d storage.Driver) storage.Driver {
 		Durable: true,
 		Ingests: plain.Ingests,
 		Need:    plain.Need,
+		Reuses:  plain.Reuses,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			return open(plain, dir, create, o, defaultLimits())
 		},

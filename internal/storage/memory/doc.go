@@ -8,5 +8,6 @@
 // Commit returns.
 //
 // The memory can be limited. A batch that would exceed the limit is refused as a whole.
-// A node already refuses writes of clients before that.
+// That would stop a node, so only a node that does not measure its space sets this limit. The others refuse writes themselves, and
+// leave enough free to delete every key; see core.Write.Headroom.
 package memory

@@ -14,7 +14,7 @@ import (
 
 // pairOverhead is the memory for a pair, without the key and the value: 48 bytes for the pair, and its places in the tree
 // and in the map, which are two thirds full on average.
-const pairOverhead = 112
+const pairOverhead = core.PairBytes
 
 // shortScan is the largest number of pairs that a scan collects without a copy of the tree. Background work reads
 // chunks of this size.
@@ -22,8 +22,9 @@ const shortScan = 1024
 
 // pair is a stored key. It shares its value with the committed batch.
 type pair struct {
-	key   string
-	value []byte // never nil
+	key      string
+	value    []byte // never nil
+	headroom int    // as in core.Write
 }
 
 func (p *pair) size() int64 { return int64(len(p.key)+len(p.value)) + pairOverhead }
@@ -59,6 +60,7 @@ type Engine struct {
 	tree      *btree.BTreeG[item] // has the same pairs
 	snapshots int                 // copies of the tree that scans use; while there are any, no pair is changed
 	bytes     int64               // size of all pairs
+	headroom  int64               // of all pairs
 	commits   uint64
 }
 
@@ -223,6 +225,10 @@ func (e *Engine) write(w core.Write) {
 	e.bytes += sizeAfter(w)
 	if old != nil {
 		e.bytes -= old.size()
+		e.headroom -= int64(old.headroom)
+	}
+	if !w.Delete {
+		e.headroom += int64(w.Headroom)
 	}
 	if w.Value == nil {
 		w.Value = []byte{} // Get must not return nil for an empty value
@@ -233,9 +239,9 @@ func (e *Engine) write(w core.Write) {
 		delete(e.pairs, old.key)
 		e.tree.Delete(itemOf(old))
 	case old != nil && e.snapshots == 0:
-		old.value = w.Value
+		old.value, old.headroom = w.Value, w.Headroom
 	default:
-		p := &pair{key: string(w.Key), value: w.Value}
+		p := &pair{key: string(w.Key), value: w.Value, headroom: w.Headroom}
 		e.pairs[p.key] = p
 		e.tree.Set(itemOf(p))
 	}
@@ -252,6 +258,7 @@ func (e *Engine) Stats() storage.Stats {
 	return storage.Stats{
 		Keys:        int64(e.tree.Len()),
 		MemoryBytes: e.bytes,
+		Headroom:    e.headroom,
 		Commits:     e.commits,
 	}
 }

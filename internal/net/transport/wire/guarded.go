@@ -70,7 +70,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Propose:
 		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
 			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
-			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step),
+			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks,
 		}}
 	case *core.Proposed:
 		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
@@ -80,7 +80,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
-			Cleans: m.Cleans,
+			Cleans: m.Cleans, Peeks: m.Peeks,
 		}}
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
@@ -193,7 +193,9 @@ func propose(in *dynamov1.Propose) (core.Message, error) {
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
 	write, writeErr := guardedWrite(in.Write)
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
-	out := &core.Propose{Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy)}
+	out := &core.Propose{
+		Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy), Peeks: in.Peeks,
+	}
 	return out, cmp.Or(keyErr, writeErr, stepErr)
 }
 
@@ -267,7 +269,7 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 	}
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
-	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans}
+	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans, Peeks: in.Peeks}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last))
 }
 

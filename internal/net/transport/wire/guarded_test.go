@@ -106,10 +106,10 @@ func guardedSamples() []core.Message {
 	return []core.Message{
 		&core.Propose{
 			Key: key, Step: step, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
-			Serial: 8, Open: 7, Start: 9, BeginBy: 10,
+			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
 		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
-		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true},
+		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},
 		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},

@@ -106,7 +106,7 @@ func (q *Across) begin(now core.Now) {
 	if !a.hasTurn {
 		a.id = q.random.Uint64()
 	}
-	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never}
+	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never}
 	q.sortKeys()
 	var lost []int
 	for i, k := range q.queues {

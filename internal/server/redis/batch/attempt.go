@@ -34,6 +34,8 @@ type attempt struct {
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
+	// checkBy is the same for a cache, whose records are erased sooner.
+	checkBy time.Duration
 
 	phase     phase
 	remaining []int           // the keys that have not got their request of this phase
@@ -248,6 +250,11 @@ func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
 	}
+	if a.phase == checking {
+		// A key that is missing both times could have existed in between. That does not matter to an attempt that writes,
+		// because it holds all keys at the same time.
+		q.Guarded.Until = min(a.until, a.checkBy)
+	}
 	return q
 }
 
@@ -257,6 +264,9 @@ func (a *attempt) noteReads(results []core.Result) {
 		a.read = append(a.read, *r.Guarded)
 		a.readBytes += len(r.Guarded.Data)
 		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
+		if r.Guarded.Stamp == 0 && a.database >= core.FirstCacheDatabase { // another node may have a limit for it
+			a.checkBy = min(a.checkBy, a.sent[n].Arrived+core.MinCacheTombstoneAge)
+		}
 	}
 }
 

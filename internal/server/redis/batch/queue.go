@@ -130,11 +130,12 @@ func newEnv(wall time.Duration, maxBytes int, random *rand.Rand) onekey.Env {
 func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, time.Duration) {
 	q.sent = request{began: now.Mono, arrived: len(q.jobs), written: n, value: w.Value}
 	w.Value.Left = 0
-	op := core.OpGuardedWrite
+	r := &core.Request{Op: core.OpGuardedWrite, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &core.Guarded{Database: q.database, Write: w}}
 	if n == 0 {
-		op = core.OpGuardedGet
+		r.Op = core.OpGuardedGet
+		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })
 	}
-	return &core.Request{Op: op, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &core.Guarded{Database: q.database, Write: w}}, q.left(now, q.jobs[0])
+	return r, q.left(now, q.jobs[0])
 }
 
 // Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.

@@ -36,6 +36,8 @@ type Command struct {
 	Others [][]byte
 
 	ReadOnly bool
+	// Peeks says that the command reads only whether the key exists, its type or its TTL. As in Redis, that is not a use of the key.
+	Peeks bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect
 	// and its reply do not depend on the value. With core.IfVersion it needs the value.
 	If core.Condition

@@ -94,7 +94,7 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	}
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: core.IfVersion, Versioned: s.Name == versionCommand,
-		Names: namesOf(s.Name, args[2:]),
+		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name),
 	}, ""
 }
 
@@ -111,8 +111,18 @@ func namesOf(name string, args [][]byte) types.Names {
 	switch name {
 	case "hget", "hmget", "hexists", "hstrlen", "sismember", "smismember":
 		return types.NamesOf(args...)
-	case "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
+	}
+	if peeks(name) {
 		return types.NoNames()
 	}
 	return nil
+}
+
+// peeks returns Command.Peeks.
+func peeks(name string) bool {
+	switch name {
+	case "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
+		return true
+	}
+	return false
 }

@@ -237,8 +237,8 @@
 - name: cache-evicts-behind
   mistake: An owner that was down evicts before it has caught up.
   edits:
-    - in: machine/guarded.evictor.isIdle
-      start: return !e.needsMore()
+    - in: machine/guarded.Machine.isBehind
+      start: return false
 
 - name: rerun-after-unknown
   mistake: A transaction runs again after its commit had an unknown outcome.
@@ -283,7 +283,7 @@
   mistake: A transaction may begin its commit at any time after its reads.
   edits:
     - in: server/redis/batch.attempt.request
-      skip: q.Guarded.Until =
+      skip: q.Guarded.Until = a.until
 
 - name: receipt-undecided
   mistake: The sweeper trusts a receipt that only its own node may have accepted.
@@ -340,3 +340,21 @@
   edits:
     - in: machine/guarded.Machine.hasNearMajority
       start: return false
+
+- name: cache-forgets-outcome
+  mistake: A cache keeps an outcome only until the limit of the proposal, and not until the deadline of its request.
+  edits:
+    - in: machine/guarded.Machine.keepFor
+      skip: if p.from
+
+- name: cache-checks-late
+  mistake: A transaction that only reads may check a missing key of a cache after its tombstone can have been erased.
+  edits:
+    - in: server/redis/batch.attempt.request
+      skip: if a.phase == checking
+
+- name: cache-abort-erased
+  mistake: An abort keeps the record of the last key only if it has changed the stamp itself.
+  edits:
+    - in: machine/guarded.state.abort
+      start: if s.stamp != expected { return }
