@@ -25,6 +25,7 @@ func TestSeededBugs(t *testing.T) {
 		"restores":     (*sim.Plan).WithRestores,
 		"rows":         (*sim.Plan).WithRows,
 		"shutdowns":    withForwardsToStopping,
+		"small-disks":  (*sim.Plan).WithSmallDisks,
 		"swaps":        (*sim.Plan).WithSwaps,
 		"transactions": (*sim.Plan).WithTransactions,
 	}

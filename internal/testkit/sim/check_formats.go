@@ -119,6 +119,9 @@ func formatOf(m core.Message) core.Format {
 func guardedFormatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose:
+		if m.Peeks {
+			return core.FormatCaches
+		}
 		if m.Step.Is(core.WaitStep) {
 			return core.FormatRestarts
 		}

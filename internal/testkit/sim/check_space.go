@@ -27,11 +27,13 @@ func (c spaceChecker) checkSpace(p *process, l *loop, wr core.Write, earlier []c
 		return
 	}
 	before := c.recordOf(p, wr.Key, earlier)
-	if len(wr.Value) > len(before)+maxGrowth {
-		c.fail("space", "%v has no space left, but a record of %q grows from %d to %d bytes", p.id, core.ClientKey(wr.Key), len(before), len(wr.Value))
-	}
+	limit := len(before) + maxGrowth
 	if countLive(wr.Value) < countLive(before) {
 		c.report.Stats.Space.Shrunk++
+		limit += tombstoneGrowth
+	}
+	if len(wr.Value) > limit {
+		c.fail("space", "%v has no space left, but a record of %q grows from %d to %d bytes", p.id, core.ClientKey(wr.Key), len(before), len(wr.Value))
 	}
 }
 

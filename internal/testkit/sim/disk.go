@@ -185,7 +185,10 @@ func (d *Disk) Stats() DiskStats { return d.stats }
 // faster than a tree.
 type table []row
 
-type row struct{ key, value []byte }
+type row struct {
+	key, value []byte
+	headroom   int // as in core.Write
+}
 
 func (t table) find(key []byte) (int, bool) {
 	return slices.BinarySearchFunc(t, key, func(r row, key []byte) int { return bytes.Compare(r.key, key) })
@@ -206,16 +209,16 @@ func (t *table) apply(w core.Write) (undo core.Write) {
 	i, found := t.find(w.Key)
 	undo = core.Write{Key: w.Key, Delete: true}
 	if found {
-		undo = core.Write{Key: (*t)[i].key, Value: (*t)[i].value}
+		undo = core.Write{Key: (*t)[i].key, Value: (*t)[i].value, Headroom: (*t)[i].headroom}
 	}
 	switch {
 	case w.Delete && found:
 		*t = slices.Delete(*t, i, i+1)
 	case w.Delete:
 	case found:
-		(*t)[i].value = w.Value
+		(*t)[i].value, (*t)[i].headroom = w.Value, w.Headroom
 	default:
-		*t = slices.Insert(*t, i, row{key: w.Key, value: w.Value})
+		*t = slices.Insert(*t, i, row{key: w.Key, value: w.Value, headroom: w.Headroom})
 	}
 	return undo
 }

@@ -15,8 +15,14 @@ type checker interface{ observe(e event) }
 // withPlans is false in the laboratory. It runs no plans and must be small, so it leaves out what only plans need.
 const withPlans = runtime.GOOS != "js"
 
+// hasHistory reports whether the history knows all keys. It has too few to fill a disk, so the filler judges its own.
+func (w *facts) hasHistory() bool { return !withPlans || w.plan.SmallDisks == nil }
+
 // newCheckers returns all that read events, in the order in which they get each event.
 func newCheckers(w *facts) []checker {
+	if !w.hasHistory() {
+		return []checker{spaceChecker{w}, slotChecker{w}}
+	}
 	all := []checker{
 		w.history,
 		messageChecker{w},

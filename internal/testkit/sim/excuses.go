@@ -207,4 +207,5 @@ const Exclusions = `
     removing the first node, or two nodes at once                the first node is the seed of new nodes, and a majority must remain
     new addresses for more than one node                         separated nodes might never find each other again
     pauses and message delays above 30 s                         real nodes close their connections then, which the model does not do
+    lost disks and other features beside small disks             their checkers need a history, which has too few keys to fill a disk
     release 0.1                                                  it has no decisions; make upgrade runs it`

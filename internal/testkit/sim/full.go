@@ -11,9 +11,10 @@ const (
 	// diskBytes is the size of a disk. A node is full when a twentieth of it is left.
 	diskBytes = 1 << 30
 
-	// maxGrowth is the number of bytes by which a record may grow on a full node. A set with
-	// fewer values may need them for its clock and for the actor that minted it.
-	maxGrowth = 64
+	// maxGrowth is the number of bytes by which a record may grow on a full node, for the actor that mints its versions. A record that
+	// loses values may grow by tombstoneGrowth more, for the tombstone and its clock entry.
+	maxGrowth       = 64
+	tombstoneGrowth = 128
 )
 
 // SpaceStats counts events on full disks.
@@ -22,6 +23,7 @@ type SpaceStats struct {
 	NotWritten uint64 // client writes that were refused because no node had space
 	Unknown    uint64 // the same, after some nodes had stored them
 	Shrunk     uint64 // records from which full nodes have removed values
+	Filled     uint64 // times that clients have filled small disks
 }
 
 // drawFull adds full disks to half of the runs with anti-entropy, which repairs what a full
@@ -51,6 +53,9 @@ func (p *Plan) drawFull(rng *rand.Rand) {
 
 // sendSpaceReport tells a process how much space its disk has.
 func (w *world) sendSpaceReport(p *process) {
+	if withPlans && p.up && w.plan.SmallDisks != nil {
+		w.measureSmallDisk(p)
+	}
 	if !p.up || !w.plan.measuresSpace {
 		return
 	}

@@ -57,6 +57,9 @@ func (w *facts) recoverHints(p *process) {
 	for i := range p.durable {
 		p.hints.everDurable[i] = p.hints.everDurable[i].Join(p.durable[i].Clock)
 	}
+	if !w.hasHistory() {
+		return
+	}
 	for _, row := range w.hintRows(p) {
 		k := w.history.byKey[string(core.ClientKey(row.key))]
 		owners, set, err := replica.StoredHint(row.value)

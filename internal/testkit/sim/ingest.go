@@ -113,7 +113,9 @@ func (w *world) endIngest(p *process, l *loop) {
 		if undo := p.disk.data.apply(r); !undo.Delete {
 			w.fail("ingest", "%v replaces its record of %q by an ingest", p.id, core.ClientKey(r.Key))
 		}
-		w.history.recordWritten(p, l, r.Key, r.Value)
+		if w.hasHistory() {
+			w.history.recordWritten(p, l, r.Key, r.Value)
+		}
 	}
 	for i := range p.unsynced {
 		p.unsynced[i].batch = 0

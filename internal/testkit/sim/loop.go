@@ -288,6 +288,9 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 			panic(fmt.Sprintf("sim: cannot write to the disk of a running process: %v", err))
 		}
 		l.diskBatch = batch
+		if withPlans && w.plan.SmallDisks != nil {
+			w.noteSmallDiskWrites(p, out.Writes)
+		}
 		w.faults.fireTrigger(onCommit, p, 2*w.plan.Fsync+p.slowDisk) // before, in or after the fsync
 	}
 	if len(out.Writes)+len(out.SendsHeld)+len(out.RepliesHeld) == 0 {

@@ -50,14 +50,15 @@ type Plan struct {
 	ClusterPlan
 	ClientPlan
 	SlicePlan
-	PrefetchTime time.Duration // the mean time of a prefetch; 0: the nodes do not prefetch
-	RestoreShare float64       // of the operations of clients
-	FirstFormat  core.Format   // that the nodes read at the beginning; 0: the newest one
-	Visitors     int           // of applications; see WithApplications
-	Transactions bool          // see WithTransactions
-	FirstOwner   bool          // the writes of mixed keys go to their first owners
-	Rows         bool          // most keys are rows; see WithRows
-	Guarded      *GuardedPlan  // nil: there are no guarded keys; see WithGuarded
+	PrefetchTime time.Duration  // the mean time of a prefetch; 0: the nodes do not prefetch
+	RestoreShare float64        // of the operations of clients
+	FirstFormat  core.Format    // that the nodes read at the beginning; 0: the newest one
+	Visitors     int            // of applications; see WithApplications
+	Transactions bool           // see WithTransactions
+	FirstOwner   bool           // the writes of mixed keys go to their first owners
+	Rows         bool           // most keys are rows; see WithRows
+	Guarded      *GuardedPlan   // nil: there are no guarded keys; see WithGuarded
+	SmallDisks   *SmallDiskPlan // nil: disks are full only by a fault; see WithSmallDisks
 
 	// The network and the disks without faults. Latency is the typical time of a message.
 	Latency     time.Duration

@@ -44,17 +44,18 @@ type process struct {
 	stopping       bool // its orderly stop has begun, so it refuses clients
 	stoppedInOrder bool // that stop has ended the latest process
 
-	slowDisk time.Duration // maximum additional time of an fsync
-	syncing  bool
-	unsynced []unsynced         // oldest first
-	durable  []version.Siblings // durable replicas, by index of the key
-	latest   []version.Siblings // latest replicas that this process has written, by index of the key
-	hints    hintState
-	starts   int
-	start    uint64 // random number of the latest process
-	joined   bool   // it belongs to the cluster
-	home     int    // index of the node's datacentre
-	joinedAt time.Duration
+	smallDisk smallDisk
+	slowDisk  time.Duration // maximum additional time of an fsync
+	syncing   bool
+	unsynced  []unsynced         // oldest first
+	durable   []version.Siblings // durable replicas, by index of the key
+	latest    []version.Siblings // latest replicas that this process has written, by index of the key
+	hints     hintState
+	starts    int
+	start     uint64 // random number of the latest process
+	joined    bool   // it belongs to the cluster
+	home      int    // index of the node's datacentre
+	joinedAt  time.Duration
 	// outsider is set while the process runs on a disk that was removed from the cluster, and
 	// nextInstance is the instance of its next disk.
 	outsider     bool
@@ -272,6 +273,9 @@ func (w *world) options(p *process) node.Options {
 	c.DigestBytes = int(w.plan.Seed % 2) // in half of the runs all reads use digests
 	if withGuarded && w.plan.Guarded != nil {
 		o.CacheLimits = w.plan.cacheLimitsOf(p)
+	}
+	if withPlans && w.plan.SmallDisks != nil {
+		w.plan.SmallDisks.adjust(&o)
 	}
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
 		o.Seeds = w.seedsOf(p)

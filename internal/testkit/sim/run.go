@@ -38,6 +38,7 @@ type world struct {
 	load    *workload
 	clients []*client
 	guarded *guardedRun // nil: the plan has no guarded keys
+	filler  *filler     // nil: the plan has no small disks
 }
 
 // Run runs a plan and checks it. The same plan always gives the same report. If trace is not
@@ -101,6 +102,10 @@ func (w *world) run() {
 		return
 	}
 	w.faults.heal()
+	if w.filler != nil {
+		w.filler.checkEnd()
+		return
+	}
 	w.waitUntilSettled()
 	w.waitUntilAgreed()
 	if !w.aborted && !w.onlyGuarded() {
@@ -144,6 +149,10 @@ func (w *world) begin() {
 	}
 	if withPlans && !w.onlyGuarded() {
 		w.load.planVisitors()
+	}
+	if withPlans && w.plan.SmallDisks != nil {
+		w.filler = newFiller(w)
+		w.queue.push(w.plan.Warmup, w.filler.cycle)
 	}
 	for _, b := range w.plan.Bursts {
 		w.queue.push(w.plan.Warmup+b.At, func() { w.load.startBurst(b) })

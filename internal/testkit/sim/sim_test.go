@@ -45,6 +45,7 @@ var (
 	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
 	shutdownsFlag    = flag.Bool("sim.shutdowns", false, "whether nodes stop in order in all clusters of TestSeed and TestHours that restart nodes")
 	oldPairsFlag     = flag.Bool("sim.oldpairs", false, "whether pairs of nodes start from old disks in all clusters of TestSeed and TestHours that allow it")
+	smallDisksFlag   = flag.Bool("sim.smalldisks", false, "whether clients fill small disks in all clusters of TestSeed and TestHours")
 	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
@@ -90,6 +91,9 @@ func TestSeed(t *testing.T) {
 // newPlan returns the plan for a seed as the flags say.
 func newPlan(seed uint64) *sim.Plan {
 	plan := sim.NewPlan(seed, *lengthFlag)
+	if *smallDisksFlag || core.Stream(seed, "sim/with-small-disks").IntN(25) == 0 && !asksForFeature() {
+		return plan.WithSmallDisks()
+	}
 	if *dividedFlag {
 		plan = sim.NewDividedPlan(seed, *lengthFlag)
 	}
@@ -123,6 +127,12 @@ func newPlan(seed uint64) *sim.Plan {
 		}
 	}
 	return plan
+}
+
+// asksForFeature reports whether a flag asks for a feature in all seeds. Small disks exclude the other features.
+func asksForFeature() (asks bool) {
+	flag.Visit(func(f *flag.Flag) { asks = asks || strings.HasPrefix(f.Name, "sim.") && f.Value.String() == "true" })
+	return asks
 }
 
 // only returns the plan with only the listed faults.
@@ -165,7 +175,7 @@ func TestHours(t *testing.T) {
 	t.Logf("the plans leave out:%s", sim.Exclusions)
 	if hours >= enoughHours && *guardedFlag {
 		checkGuardedCoverage(t, &total.Guarded)
-	} else if hours >= enoughHours {
+	} else if hours >= enoughHours && !*smallDisksFlag {
 		checkCoverage(t, &total)
 	}
 }
@@ -219,6 +229,14 @@ func TestAbsentees(t *testing.T) {
 	long.Only(t)
 	if s := runFeature(t, 6, (*sim.Plan).WithAbsentees).Absentees; s.OutdatedJoins == 0 || s.VotersLost == 0 {
 		t.Errorf("no new disk has been misled: %+v", s)
+	}
+}
+
+// TestSmallDisks runs clusters whose disks fill by their bytes.
+func TestSmallDisks(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 3, (*sim.Plan).WithSmallDisks).Space; s.Filled == 0 {
+		t.Error("no disk was filled")
 	}
 }
 

@@ -1,0 +1,322 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	fillerCallers = 8
+	// A fill ends after maxFillKeys, or when fillRefusals writes in a row were refused.
+	maxFillKeys  = 3000
+	fillRefusals = 40
+	// fillerPause follows each failed request.
+	fillerPause = 500 * time.Millisecond
+
+	fillerTTL = 24 * time.Hour
+
+	// emptyTimeout is how long a healed cluster may take to delete all keys and to get its space back. Without headroom, it deletes
+	// small values in several turns, each of which waits until the tombstones of the previous one are removed.
+	emptyTimeout = 3 * time.Hour
+)
+
+// filler is the application of a plan with small disks. Again and again it writes new keys until the disks are full, changes their
+// TTLs, and deletes them. It judges its own keys.
+type filler struct {
+	w     *world
+	rng   *rand.Rand
+	keys  []*fillerKey // that may have a value
+	names int
+	busy  int // callers
+}
+
+// fillerKey is a key that is written once.
+type fillerKey struct {
+	name     string
+	database uint8
+	value    []byte
+	mustStay bool // its put was acknowledged, and nothing may have removed it since
+	deleted  bool
+}
+
+// fillStep starts one request, and calls done with whether it has succeeded. It returns false if there is nothing left to do.
+type fillStep func(done func(ok bool)) bool
+
+func newFiller(w *world) *filler {
+	return &filler{w: w, rng: core.Stream(w.plan.Seed, "sim/filler")}
+}
+
+// cycle fills the disks and empties them, and then begins again. It ends with the faults.
+func (f *filler) cycle() {
+	w := f.w
+	if w.healing {
+		return
+	}
+	steps := []func() fillStep{f.fill, f.changeTTLs, f.deleteAll}
+	switch f.rng.IntN(4) {
+	case 0:
+		steps = []func() fillStep{f.fill, f.deleteAll}
+	case 1:
+		steps = []func() fillStep{f.fill, f.deleteAll, f.fill, f.changeTTLs}
+	}
+	f.runSteps(steps, func() { w.queue.push(w.now+drawTime(f.rng, 25*time.Minute), f.cycle) })
+}
+
+// runSteps runs some passes one after the other, with pauses between them.
+func (f *filler) runSteps(passes []func() fillStep, then func()) {
+	w := f.w
+	if len(passes) == 0 || w.healing {
+		then()
+		return
+	}
+	f.runPass(passes[0](), func() {
+		w.queue.push(w.now+drawTime(f.rng, pick(f.rng, time.Second, 2*time.Minute)), func() { f.runSteps(passes[1:], then) })
+	})
+}
+
+// runPass lets all callers repeat a step until it has nothing left to do.
+func (f *filler) runPass(step fillStep, then func()) {
+	w := f.w
+	var call func()
+	done := func(ok bool) {
+		if ok {
+			call()
+		} else {
+			w.queue.push(w.now+fillerPause, call)
+		}
+	}
+	call = func() {
+		if step(done) {
+			return
+		}
+		if f.busy--; f.busy == 0 {
+			then()
+		}
+	}
+	f.busy = fillerCallers
+	for range fillerCallers {
+		call()
+	}
+}
+
+// fill returns a pass that writes new keys of some kinds and one size.
+func (f *filler) fill() fillStep {
+	w := f.w
+	databases := pick(f.rng, []uint8{0}, []uint8{1}, []uint8{fillerCache}, []uint8{0, 1, fillerCache})
+	size := pick(f.rng, 1, 10, 200, 1000)
+	w.trace.printf(w.now, "clients fill the databases %v with values of %d bytes", databases, size)
+	written, refusals, began := 0, 0, w.now
+	return func(done func(bool)) bool {
+		if w.healing || written == maxFillKeys || refusals >= fillRefusals {
+			return false
+		}
+		written++
+		k := f.newKey(pick(f.rng, databases...), size)
+		f.send(k.put(), func(r *core.Result) {
+			k.mustStay = r.Code == core.CodeOK && k.database == core.DefaultDatabase // a read of an ordinary key may miss a hint
+			k.deleted = r.Outcome == core.NotWritten
+			if r.Code == core.CodeOK {
+				refusals = 0
+			} else if r.Code == core.CodeStorageFull {
+				if refusals++; refusals == fillRefusals {
+					f.checkStatus(began)
+				}
+			}
+			done(r.Code == core.CodeOK)
+		})
+		return true
+	}
+}
+
+func (f *filler) newKey(database uint8, size int) *fillerKey {
+	f.names++
+	k := &fillerKey{name: fmt.Sprint("fill-", f.names), database: database, value: bytes.Repeat([]byte{byte(f.names)}, size)}
+	f.keys = append(f.keys, k)
+	return k
+}
+
+// checkStatus checks that an operator can see why writes have been refused for seconds.
+func (f *filler) checkStatus(began time.Duration) {
+	w := f.w
+	w.report.Stats.Space.Filled++
+	explains := func(p *process) bool {
+		refusesKeys := func(c core.CacheStatus) bool { return c.Obstacle == core.ObstacleTombstones }
+		return p.up && (spaceOf(p) == core.SpaceFull || slices.ContainsFunc(p.ctl.control.Status().Caches, refusesKeys))
+	}
+	isQuiet := len(w.activeFaults) == 0 && w.lastDisturbance < began
+	if isQuiet && !slices.ContainsFunc(w.nodes, explains) {
+		w.fail("space", "%d writes in a row are refused for lack of space, but no node says that it is full", fillRefusals)
+	}
+}
+
+// eachKey returns a pass that sends one request for each key.
+func (f *filler) eachKey(request func(*fillerKey) *core.Request, answered func(*fillerKey, *core.Result)) fillStep {
+	f.keys = slices.DeleteFunc(f.keys, func(k *fillerKey) bool { return k.deleted })
+	left := slices.Clone(f.keys)
+	return func(done func(bool)) bool {
+		if len(left) == 0 {
+			return false
+		}
+		k := left[0]
+		left = left[1:]
+		f.send(request(k), func(r *core.Result) {
+			answered(k, r)
+			done(r.Code == core.CodeOK || r.Code == core.CodeNotFound || r.Code == core.CodeStorageFull)
+		})
+		return true
+	}
+}
+
+// changeTTLs returns a pass that gives each key a TTL.
+func (f *filler) changeTTLs() fillStep {
+	f.w.trace.printf(f.w.now, "clients give all keys a TTL")
+	return f.eachKey(func(k *fillerKey) *core.Request {
+		k.mustStay = false // a wrong clock may end the TTL
+		return k.expire(expiresOf(f.w.now + fillerTTL))
+	}, func(*fillerKey, *core.Result) {})
+}
+
+// deleteAll returns a pass that tries to delete each key.
+func (f *filler) deleteAll() fillStep {
+	f.w.trace.printf(f.w.now, "clients delete all keys")
+	return f.eachKey(func(k *fillerKey) *core.Request {
+		k.mustStay = false
+		return k.delete()
+	}, func(k *fillerKey, r *core.Result) { k.deleted = r.Code == core.CodeOK })
+}
+
+// send sends a request to a random node. answered gets the result, or a timeout if the node does not answer.
+func (f *filler) send(q *core.Request, answered func(*core.Result)) {
+	w, p := f.w, f.w.nodes[f.rng.IntN(f.w.startedNodes)]
+	to := &fillerReply{world: w, answered: answered}
+	w.queue.push(w.now+w.plan.RequestTimeout+time.Second, func() { to.end(core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}) })
+	w.arriveAt(p, w.now+drawTime(f.rng, 2*w.plan.Latency), func() {
+		if !p.up || !p.joined { // a node that has not joined is a cluster of its own
+			to.end(core.NotExecuted(core.CodeNotReady))
+			return
+		}
+		q.To, q.Arrived, q.Deadline = to, w.mono(p), w.mono(p)+w.plan.RequestTimeout
+		w.input(p, w.shardOf(p, q.Position()), q)
+	})
+}
+
+// fillerReply passes on the first result of a request.
+type fillerReply struct {
+	world    *world
+	answered func(*core.Result) // nil after the first result
+}
+
+// Take implements core.ResultReceiver.
+func (r *fillerReply) Take(reply *core.Reply) core.Flusher {
+	r.end(reply.Result)
+	return nil
+}
+
+func (r *fillerReply) end(result core.Result) {
+	if answered := r.answered; answered != nil {
+		r.answered = nil
+		r.world.queue.push(r.world.now, func() { answered(&result) })
+	}
+}
+
+// checkEnd reads and deletes the keys after the faults. Then all nodes must get their space back.
+func (f *filler) checkEnd() {
+	w := f.w
+	w.runUntil(w.now + w.settleTimeout())
+	f.await(nil)
+	f.await(f.eachKey((*fillerKey).get, func(k *fillerKey, r *core.Result) {
+		isAnswer := r.Code == core.CodeOK || r.Code == core.CodeNotFound
+		if k.mustStay && isAnswer && !bytes.Equal(r.Guarded.Data, k.value) {
+			w.fail("lost write", "the guarded key %s has lost its value", k.name)
+		}
+	}))
+	isTight := func(p *process) bool {
+		bytes, _ := p.disk.data.usage()
+		return spaceOf(p) != core.SpacePlenty || bytes > smallDiskBytes // also if the disk was enlarged
+	}
+	for end := w.now + emptyTimeout; len(f.keys) > 0 || slices.ContainsFunc(w.nodes, isTight); w.runUntil(w.now + 5*time.Minute) {
+		if w.aborted {
+			return
+		}
+		if w.now > end {
+			w.fail("space", "%v after all faults have ended, %d keys cannot be deleted, and the nodes have %v", w.now-w.healedAt, len(f.keys), f.spaces())
+			return
+		}
+		w.enlargeForLayoutChange()
+		f.await(f.deleteAll())
+	}
+	f.checkWrites()
+}
+
+// await runs until the present pass has ended, and then runs another one, which may be nil.
+func (f *filler) await(pass fillStep) {
+	if pass != nil {
+		f.runPass(pass, func() {})
+	}
+	for f.busy > 0 && !f.w.aborted {
+		f.w.runUntil(f.w.now + time.Second)
+	}
+}
+
+func (f *filler) spaces() (all []string) {
+	for _, p := range f.w.nodes {
+		all = append(all, fmt.Sprintf("%v: %v (%s)", p.id, spaceOf(p), p.disk.data.describe()))
+	}
+	return all
+}
+
+// checkWrites checks that no kind of key is refused for lack of space.
+func (f *filler) checkWrites() {
+	w := f.w
+	for _, database := range []uint8{0, 1, fillerCache} {
+		f.send(f.newKey(database, 1000).put(), func(r *core.Result) {
+			if r.Code == core.CodeStorageFull {
+				w.fail("space", "database %d refuses a write after all keys were deleted", database)
+			}
+		})
+	}
+	w.runUntil(w.now + 2*w.plan.RequestTimeout)
+}
+
+// request returns an operation on an ordinary key, or else the one for a guarded key.
+func (k *fillerKey) request(ordinary, guarded core.Op) *core.Request {
+	if k.database == 0 {
+		return &core.Request{Op: ordinary, Key: core.NewKey(k.name)}
+	}
+	return &core.Request{Op: guarded, Key: core.NewKey(k.name), Guarded: &core.Guarded{Database: k.database}}
+}
+
+func (k *fillerKey) get() *core.Request { return k.request(core.OpGet, core.OpGuardedGet) }
+
+func (k *fillerKey) put() *core.Request {
+	q := k.request(core.OpPut, core.OpGuardedWrite)
+	if k.database == 0 {
+		q.Value = k.value
+	} else {
+		q.Guarded.Write.Value = core.GuardedValue{Type: types.Value, Data: k.value}
+	}
+	return q
+}
+
+func (k *fillerKey) delete() *core.Request {
+	q := k.request(core.OpDelete, core.OpGuardedWrite)
+	q.Options.Overwrite = k.database == 0
+	return q
+}
+
+func (k *fillerKey) expire(at int64) *core.Request {
+	q := k.request(core.OpUpdate, core.OpGuardedWrite)
+	q.Options.OnlyExpiry = true
+	if k.database == 0 {
+		q.Update, q.Options.Expires = types.ExpireUpdate(), at
+	} else {
+		q.Guarded.Write.Value = core.GuardedValue{Expires: at, TTL: fillerTTL}
+	}
+	return q
+}
