@@ -183,6 +183,10 @@ cache-check: build ## overfill a limited database on small disks, and compare it
 	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \
 		$(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -timeout 30m -run '^TestCache.*$(BENCH)' -cache.check
 
+.PHONY: full-check
+full-check: build ## fill the nodes of each engine, and free their space again: make full-check BENCH=bolt
+	@cd test/redis && $(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -parallel 2 -timeout 60m -run '^TestFullNodes$$/$(BENCH)' -cache.check
+
 .PHONY: openapi-check
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1
 	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
@@ -234,10 +238,10 @@ sim: bug-overlay ## replay one simulated run: make sim SEED=42, or make sim LINK
 # The features that all seeds of sim-long and sim-hunt get.
 feature = $(if $(filter true,$(1)),$(2))
 FEATURES = $(strip $(call feature,$(GUARDED),guarded) $(call feature,$(CACHES),caches) $(call feature,$(SWAPS),swaps) \
-	$(call feature,$(RESTORES),restores) $(call feature,$(ROWS),rows))
+	$(call feature,$(RESTORES),restores) $(call feature,$(ROWS),rows) $(call feature,$(SMALLDISKS),smalldisks))
 
 .PHONY: sim-long
-sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000; with GUARDED=true, CACHES=true, SWAPS=true, RESTORES=true or ROWS=true, all seeds have that feature
+sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000; with GUARDED=true, CACHES=true, SWAPS=true, RESTORES=true, ROWS=true or SMALLDISKS=true, all seeds have that feature
 	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) $(addprefix -sim.,$(FEATURES)) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-hunt

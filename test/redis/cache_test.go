@@ -21,7 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
-var cacheCheck = flag.Bool("cache.check", false, "run the tests of --cache-limit, which mount small disks and need a mount namespace of their own")
+var cacheCheck = flag.Bool("cache.check", false, "run the tests of --cache-limit and of full nodes, which mount small disks and need a mount namespace of their own")
 
 const (
 	cacheDatabase  = 2
@@ -31,8 +31,16 @@ const (
 // startCacheCluster starts three nodes with a cache limit. Each has a small disk.
 func startCacheCluster(t *testing.T, limit int, settings ...string) procs.Cluster {
 	t.Helper()
+	nodes := startOnSmallDisks(t, smallDiskBytes, append(settings, "--cache-limit", fmt.Sprintf("%d=%d", cacheDatabase, limit))...)
+	awaitCaches(t, nodes)
+	return nodes
+}
+
+// startOnSmallDisks starts three nodes, and waits until they serve guarded keys. With 0 bytes it mounts no disks.
+func startOnSmallDisks(t *testing.T, diskBytes int, settings ...string) procs.Cluster {
+	t.Helper()
 	if !*cacheCheck {
-		t.Skip("run make cache-check")
+		t.Skip("run make cache-check or make full-check")
 	}
 	run := func(program string, args ...string) {
 		if said, err := exec.CommandContext(context.WithoutCancel(t.Context()), program, args...).CombinedOutput(); err != nil {
@@ -40,11 +48,14 @@ func startCacheCluster(t *testing.T, limit int, settings ...string) procs.Cluste
 		}
 	}
 	dir := t.TempDir()
-	nodes := procs.NewCluster(program, dir, 3, append(settings, "--cache-limit", fmt.Sprintf("%d=%d", cacheDatabase, limit))...)
+	nodes := procs.NewCluster(program, dir, 3, settings...)
 	for _, n := range nodes {
+		if diskBytes == 0 {
+			break
+		}
 		disk := filepath.Join(dir, n.ID)
 		must(t, os.Mkdir(disk, 0o700))
-		run("mount", "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", smallDiskBytes), "none", disk)
+		run("mount", "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", diskBytes), "none", disk)
 		t.Cleanup(func() { run("umount", disk) })
 	}
 	must(t, nodes.Start(t.Context(), procs.AnyPort))
@@ -52,7 +63,6 @@ func startCacheCluster(t *testing.T, limit int, settings ...string) procs.Cluste
 	must(t, nodes.Ready(t.Context()))
 	first := connectOnce(t, nodes[0].Addr, 1)
 	await(t, "the first guarded write", func() error { return first.Set(t.Context(), "first", "", 0).Err() })
-	awaitCaches(t, nodes)
 	return nodes
 }
 
@@ -109,8 +119,8 @@ func TestCacheOnSmallDisks(t *testing.T) {
 	}{
 		{"all-nodes", written / 10, 3, nil},
 		{"one-node-down", written / 10, 2, nil},
-		// The engine raises the full threshold of so small a disk to 20%. The low one must keep its usual distance.
-		{"limit-above-disk", 2 * smallDiskBytes, 3, []string{"--room-low-share", "0.5"}},
+		// The engine raises the full threshold of so small a disk to 25%. The low one must keep its usual distance.
+		{"limit-above-disk", 2 * smallDiskBytes, 3, []string{"--room-low-share", "0.6"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			nodes := startCacheCluster(t, c.limit, c.settings...)
