@@ -24,8 +24,10 @@ const (
 	flushTries = 4
 	flushPause = 250 * time.Millisecond
 
-	// flushSpaceWait is how long a delete of FLUSHDB waits for disk space. It is longer than the tombstones of guarded keys stay.
+	// flushSpaceWait is how long FLUSHDB waits for disk space. It is longer than the tombstones of guarded keys stay.
 	flushSpaceWait = 5 * time.Minute
+	// flushIdlePause is the shortest pause after a pass in which all deletes have lacked space.
+	flushIdlePause = 2 * time.Second
 
 	useFlushable = "keep the cache in a database from 2 to 15, or delete the keys that SCAN finds"
 )
@@ -76,7 +78,7 @@ type flushQueue struct {
 	next    *sharedFlush // it waits for running; nil: none
 }
 
-// sharedFlush is one pass over the keys of a database.
+// sharedFlush is one flush of a database.
 type sharedFlush struct {
 	done chan struct{}
 	err  error // is set before done is closed
@@ -118,19 +120,47 @@ func (q *flushQueue) join() (f, previous *sharedFlush, isNew bool) {
 	return q.next, nil, false
 }
 
-// flush deletes the keys of the call's database, page by page.
+// flush deletes the keys of the call's database. It takes several passes if the disks are full.
 func (c *call) flush(ctx context.Context, backend rules.Backend) error {
+	progressed := time.Now()
+	for {
+		began := time.Now()
+		var pass flushPass
+		if err := c.flushOnce(ctx, backend, &pass); err != nil || !pass.lacksSpace.Load() {
+			return err
+		}
+		// The tombstones of small values have used up the reserve of a full disk. Their removal frees more than they took.
+		pause := flushPause
+		if pass.hasDeleted.Load() {
+			progressed = time.Now()
+		} else {
+			pause = max(flushIdlePause, time.Since(began))
+		}
+		if time.Since(progressed) > flushSpaceWait {
+			return core.CodeStorageFull.Info().Err
+		}
+		if err := c.pauseFlush(pause); err != nil {
+			return err
+		}
+	}
+}
+
+// flushPass is the result of one pass over the keys.
+type flushPass struct{ hasDeleted, lacksSpace atomic.Bool }
+
+// flushOnce deletes the keys page by page. It skips those that lack the space for a tombstone, because later ones may free some.
+func (c *call) flushOnce(ctx context.Context, backend rules.Backend, pass *flushPass) error {
 	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout}
 	for {
 		var page rules.KeysPage
-		err := c.retryForFlush(func() (r core.Result, err error) {
+		listed, err := c.retryForFlush(pass, func() (r core.Result, err error) {
 			page, r, err = rules.ListKeys(ctx, backend, q)
 			return r, err
 		})
-		if err == nil {
-			err = c.deleteAll(ctx, backend, page.Keys)
+		if listed {
+			err = c.deleteAll(ctx, backend, page.Keys, pass)
 		}
-		if err != nil || page.Cursor == "" {
+		if err != nil || !listed || page.Cursor == "" {
 			return err
 		}
 		q.Cursor = page.Cursor
@@ -138,7 +168,7 @@ func (c *call) flush(ctx context.Context, backend rules.Backend) error {
 }
 
 // deleteAll deletes keys without a condition. With one, a concurrent EXPIRE would save the old content of its key.
-func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]byte) error {
+func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]byte, pass *flushPass) error {
 	deletes, failed := errgroup.WithContext(ctx)
 	deletes.SetLimit(maxFlushDeletes)
 	for _, key := range keys {
@@ -146,7 +176,11 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 			break
 		}
 		deletes.Go(func() error {
-			return c.retryForFlush(func() (core.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
+			deleted, err := c.retryForFlush(pass, func() (core.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
+			if deleted {
+				pass.hasDeleted.Store(true)
+			}
+			return err
 		})
 	}
 	return deletes.Wait()
@@ -164,26 +198,32 @@ func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []b
 	return r
 }
 
-// retryForFlush repeats a request until it succeeds, the node stops or the tries are used up.
-func (c *call) retryForFlush(request func() (core.Result, error)) error {
-	began := time.Now()
-	for failures := 0; ; {
+// retryForFlush repeats a request until it succeeds, lacks space, the node stops or the tries are used up. It notes a lack of space in
+// the pass, and does not return that as an error.
+func (c *call) retryForFlush(pass *flushPass, request func() (core.Result, error)) (succeeded bool, err error) {
+	for try := 1; ; try++ {
 		r, err := request()
-		if err != nil || r.Code == core.CodeOK {
-			return err
+		switch {
+		case err != nil || r.Code == core.CodeOK:
+			return err == nil, err
+		case r.Code == core.CodeStorageFull:
+			pass.lacksSpace.Store(true)
+			return false, nil
+		case try == flushTries || r.Code == core.CodeStopped:
+			return false, r.Code.Info().Err
 		}
-		// The tombstones of the earlier deletes may have used up the reserve of a full disk. Their removal frees more than they took.
-		awaitsSpace := r.Code == core.CodeStorageFull && time.Since(began) < flushSpaceWait
-		if !awaitsSpace {
-			failures++
+		if err := c.pauseFlush(flushPause); err != nil {
+			return false, err
 		}
-		if failures == flushTries || r.Code == core.CodeStopped {
-			return r.Code.Info().Err
-		}
-		select {
-		case <-time.After(flushPause):
-		case <-c.session.server.stopped:
-			return core.CodeStopped.Info().Err
-		}
+	}
+}
+
+// pauseFlush waits for some time, or fails when the node stops.
+func (c *call) pauseFlush(d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-c.session.server.stopped:
+		return core.CodeStopped.Info().Err
 	}
 }

@@ -48,6 +48,36 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 	})
 }
 
+// A small value may need the space that the delete of a later, larger one frees.
+func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
+	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const list = "guarded_list "
+	deleted := core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
+	withStepper(t, func(b *stepper) {
+		page := func(name string, isLast bool, result core.Result) {
+			key := core.NewGuardedKey(2, core.NewKey(name))
+			b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
+			if !isLast {
+				b.answer(list, core.Result{Code: core.CodeTimeout}) // this ends the page
+			}
+			b.answer("guarded_write "+name, result)
+		}
+		b.wantWaiting(0)
+		b.server.Backend = withLayout{b, layout}
+		b.ask("SELECT 2", "+OK")
+		b.send("FLUSHDB")
+		page("small", false, core.Result{Code: core.CodeStorageFull})
+		page("large", true, deleted)
+		b.wantWaiting(0)
+		time.Sleep(flushPause) // in the bubble
+		page("small", true, deleted)
+		b.wantReply("+OK")
+	})
+}
+
 // Calls that arrive during a flush share the next one, and get its result.
 func TestRepeatedFlushesShareOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
