@@ -28,8 +28,8 @@ const (
 	// of the full one, so that an operator has time to react.
 	minLowShare = 2
 
-	// growthShare is the free space of the file system down to which Measurement.Reusable counts: 1/4 of the full threshold. That is
-	// less than deletes leave.
+	// growthShare is the free space of the file system down to which all of Measurement.Reusable counts: 1/4 of the full threshold.
+	// That is less than deletes leave.
 	growthShare = 4
 
 	// maxUntouched limits the free space that Allowance leaves to the engine. It is half of
@@ -72,6 +72,9 @@ type Gauge struct {
 	thresholds Thresholds
 	last       Measurement
 	state      State
+
+	fileSystemLeft uint64 // Measurement.Left of the latest measurement, without Reusable
+	fragments      uint64 // the part of Measurement.Reusable that has proved too small for the writes
 }
 
 // NewGauge returns a Gauge in the state Plenty, without a measurement.
@@ -82,11 +85,8 @@ func (g *Gauge) Measure(m Measurement) (changed bool) {
 	g.last = m
 	before := g.state
 	low, full := g.Thresholds()
-	// A large value may fit into none of the gaps in a file. So the gaps count only while the file can still grow.
-	if m.Left > full/growthShare {
-		m.Left += m.Reusable
-		g.last = m
-	}
+	m.Left += g.usableGaps(m, full)
+	g.last = m
 	switch {
 	case m.Left <= full, before == Full && m.Left <= full+full/recoverShare:
 		g.state = Full
@@ -96,6 +96,21 @@ func (g *Gauge) Measure(m Measurement) (changed bool) {
 		g.state = Plenty
 	}
 	return g.state != before
+}
+
+// usableGaps returns the part of Measurement.Reusable that counts as free space.
+func (g *Gauge) usableGaps(m Measurement, full uint64) uint64 {
+	hasGrown := m.Left < g.fileSystemLeft
+	g.fileSystemLeft = m.Left
+	switch {
+	case m.Left > full/growthShare:
+		g.fragments = 0
+	case hasGrown:
+		// The writes fit into none of the gaps, and the file soon cannot grow any more. Only the gaps of later deletes count.
+		g.fragments = m.Reusable
+	}
+	g.fragments = min(g.fragments, m.Reusable)
+	return m.Reusable - g.fragments
 }
 
 // State returns the current state.

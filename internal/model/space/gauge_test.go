@@ -98,13 +98,16 @@ func TestGaugeProperties(t *testing.T) {
 	})
 }
 
-func TestReusableSpaceCountsWhileFilesCanGrow(t *testing.T) {
+func TestReusableSpaceCountsUnlessTheFileGrowsAnyway(t *testing.T) {
 	g := NewGauge(Thresholds{Low: Threshold{Bytes: 200, Share: 0.5}, Full: Threshold{Bytes: 100, Share: 0.5}})
 	if g.Measure(Measurement{Left: 50, Reusable: 500, Total: 1000}); g.State() != Plenty || g.Last().Left != 550 {
 		t.Errorf("the state is %v, with %d bytes", g.State(), g.Last().Left)
 	}
 	if g.Measure(Measurement{Left: 25, Reusable: 500, Total: 1000}); g.State() != Full || g.Allowance() != 0 {
 		t.Errorf("with a full file system the state is %v, and the allowance %d", g.State(), g.Allowance())
+	}
+	if g.Measure(Measurement{Left: 25, Reusable: 900, Total: 1000}); g.State() != Plenty || g.Last().Left != 425 {
+		t.Errorf("after deletes the state is %v, with %d bytes", g.State(), g.Last().Left)
 	}
 }
 

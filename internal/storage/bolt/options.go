@@ -19,6 +19,8 @@ const (
 	// growBytes is the step in which the file grows. Each step needs a sync. It has
 	// space for thousands of small writes.
 	growBytes = 16 << 20
+	// diskNeed is the space for that step, and for copied pages that fit into no gap of the file. A page can hold several large values.
+	diskNeed = 4 * growBytes
 )
 
 // Options configure an engine. It always uses the file system of the operating system.
@@ -38,7 +40,7 @@ func Driver() storage.Driver {
 		Durable:  true,
 		CopyRoom: copyRoom,
 		Check:    Check,
-		Need:     growBytes,
+		Need:     diskNeed,
 		Reuses:   true,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			if o.FS != vfs.OS() {
