@@ -114,6 +114,8 @@ type load struct {
 	Engine     string `json:"engine"`
 	Gets       int64  `json:"gets_per_second"`
 	Puts       int64  `json:"puts_per_second"`
+	// CacheLimit is the --cache-limit of each node, if the keys are those of a cache that has reached it.
+	CacheLimit int64 `json:"cache_limit_bytes,omitzero"`
 }
 
 // resources are those of one node.
@@ -143,12 +145,11 @@ type estimate struct {
 func (l load) estimate() *estimate {
 	e := engineCosts()[l.Engine]
 	keys := math.Ceil(float64(l.Keys) * float64(l.Copies) / float64(l.Nodes))
-	data := keys * float64(l.KeyBytes+l.ValueBytes+recordOverhead)
-	entries := keys
-	if l.Rows { // each also has an entry for watches
-		data += keys * float64(2*l.KeyBytes+rowOverhead)
-		entries = 2 * keys
+	if l.CacheLimit > 0 { // further nodes hold further keys
+		keys = l.cacheKeys()
+		l.Keys = int64(keys) * int64(l.Nodes) / int64(l.Copies)
 	}
+	entries, data := l.stored(keys)
 
 	memory := e.memory + entries*e.memoryPerKey + data*e.dataInMemory
 	if e.keysInMemory {
@@ -168,6 +169,9 @@ func (l load) estimate() *estimate {
 
 	index := e.indexBytes(entries, data)
 	provided := wholeGiB(reserve * (memory + index))
+	if l.CacheLimit > 0 && e.dataInMemory > 0 {
+		provided = max(provided, wholeGiB(l.memoryForCache(keys, entries, data)))
+	}
 	result := &estimate{
 		load: l, NodeKeys: int64(keys), Extrapolated: keys > measuredKeys, IndexBytes: int64(index),
 		Uses:              resources{MemoryBytes: int64(memory), DiskBytes: int64(disk), Cores: math.Ceil(cores*100) / 100},
@@ -180,6 +184,18 @@ func (l load) estimate() *estimate {
 		result.addDiskLoad(l.diskLoad(&e, max(0, 1-cached/disk)))
 	}
 	return result
+}
+
+// stored returns the number of pairs in the store of a node with some keys, and their bytes.
+func (l load) stored(keys float64) (entries, data float64) {
+	data = keys * float64(l.KeyBytes+l.ValueBytes+recordOverhead)
+	switch {
+	case l.CacheLimit > 0:
+		return l.storedByCache(keys, data)
+	case l.Rows: // each also has an entry for watches
+		return 2 * keys, data + keys*float64(2*l.KeyBytes+rowOverhead)
+	}
+	return keys, data
 }
 
 // withEnoughNodes returns the estimate for the fewest further nodes that need at most mostCores each, or nil if maxNodes are too few.

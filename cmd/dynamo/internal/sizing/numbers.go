@@ -34,7 +34,9 @@ func parseCount(name, text string, least, most int64) (int64, error) {
 
 // parseBytes returns the value of a flag with a size.
 func parseBytes(name, text string, least, most int64) (int64, error) {
-	n, ok := parseAmount(text, map[string]float64{"": 1, "b": 1, "k": kib, "kib": kib, "kb": 1e3, "m": mib, "mib": mib, "mb": 1e6})
+	n, ok := parseAmount(text, map[string]float64{
+		"": 1, "b": 1, "k": kib, "kib": kib, "kb": 1e3, "m": mib, "mib": mib, "mb": 1e6, "g": gib, "gib": gib, "gb": 1e9,
+	})
 	if !ok || n < float64(least) || n > float64(most) {
 		return 0, fmt.Errorf("%s is %q; it must be a size between %d and %d bytes, such as 100, 2kB or 1KiB", name, text, least, most)
 	}

@@ -21,6 +21,7 @@ const (
 	maxNodes      = 1024
 	maxCopies     = 16
 	maxRate       = 1_000_000_000
+	maxCacheBytes = 1024 * gib
 )
 
 // Commands returns the commands of this package.
@@ -29,6 +30,7 @@ func Commands() []*cobra.Command { return []*cobra.Command{newSize()} }
 // flags has the flags of dynamo size. The texts are numbers that may have units.
 type flags struct {
 	keys, key, value, gets, puts string
+	cacheLimit                   string
 	nodes, copies                int
 	engine                       string
 	rows, asJSON                 bool
@@ -44,7 +46,8 @@ func newSize() *cobra.Command {
 keys and requests. The command asks no cluster: it computes from measurements.
 docs/size.md says what the estimate assumes, and how far off it can be.`,
 		Example: `  dynamo size --keys 1e7 --value 1KiB
-  dynamo size --keys 500M --value 200 --nodes 12 --gets 50k --puts 10k --json`,
+  dynamo size --keys 500M --value 200 --nodes 12 --gets 50k --puts 10k --json
+  dynamo size --cache-limit 2GiB --value 200 --engine memory`,
 		Args: cli.Arguments(0, 0),
 	}
 	s.register(cmd)
@@ -62,7 +65,8 @@ docs/size.md says what the estimate assumes, and how far off it can be.`,
 func (s *flags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&s.keys, "keys", "", "number of keys, such as 5000, 10M or 1e7 (required)")
+	f.StringVar(&s.keys, "keys", "", "number of keys, such as 5000, 10M or 1e7 (required, except for a cache)")
+	f.StringVar(&s.cacheLimit, "cache-limit", "", "instead of --keys: the limit of a cache on each node, such as 64MiB")
 	f.StringVar(&s.value, "value", "", "average size of a value, such as 100 or 1KiB (required)")
 	f.StringVar(&s.key, "key", "32", "average size of a key")
 	f.BoolVar(&s.rows, "rows", false, "the keys are rows: --key is the size of collection name plus sort key, and a range counts as one get for each 7 rows")
@@ -76,12 +80,20 @@ func (s *flags) register(cmd *cobra.Command) {
 
 // load parses and checks the flags. It reports the first fault.
 func (s *flags) load() (load, error) {
-	if s.keys == "" || s.value == "" {
+	isCache := s.cacheLimit != ""
+	if s.keys == "" && !isCache || s.value == "" {
 		return load{}, errors.New("the estimate needs --keys and --value, such as --keys 1e7 --value 1KiB")
+	}
+	if isCache && (s.keys != "" || s.rows) {
+		return load{}, errors.New("--cache-limit cannot be used with --keys or --rows, because the limit determines the keys")
 	}
 	l := load{Rows: s.rows, Nodes: s.nodes, Copies: min(s.copies, s.nodes), Engine: engines.Canonical(strings.ToLower(strings.TrimSpace(s.engine)))}
 	var faults [5]error
-	l.Keys, faults[0] = parseCount("keys", s.keys, 1, maxKeys)
+	if isCache {
+		l.CacheLimit, faults[0] = parseBytes("cache-limit", s.cacheLimit, 1e6, maxCacheBytes)
+	} else {
+		l.Keys, faults[0] = parseCount("keys", s.keys, 1, maxKeys)
+	}
 	l.KeyBytes, faults[1] = parseBytes("key", s.key, 1, maxKeyBytes)
 	l.ValueBytes, faults[2] = parseBytes("value", s.value, 0, maxValueBytes)
 	l.Gets, faults[3] = parseCount("gets", s.gets, 0, maxRate)
@@ -135,6 +147,9 @@ func (e *estimate) text() string {
 		b.Linef("Use at least %d nodes, because a node can use only about %d cores.", e.AdvisedNodes, mostCores)
 	case e.Provide.Cores > mostCores:
 		b.Linef("Use several clusters, because a node can use only about %d cores, and %s nodes are too few.", mostCores, grouped(maxNodes))
+	}
+	if e.CacheLimit > 0 {
+		b.Linef("USES is the peak of a cache with a limit of %s, including its index and tombstones.", size(e.CacheLimit))
 	}
 	if e.IndexBytes >= mib {
 		b.Linef("The memory includes %s for indexes and filters.", size(e.IndexBytes))

@@ -73,6 +73,21 @@ func TestTerabyte(t *testing.T) {
 	}
 }
 
+// The default limit of the memory engine must leave space for a cache, its tombstones and the headroom of its keys.
+func TestCacheFitsIntoTheProvidedMemory(t *testing.T) {
+	e := estimateOf(t, "--cache-limit 1GiB --key 16 --value 16 --engine memory --nodes 6")
+	if e.NodeKeys != gib/32 || e.Keys != 2*e.NodeKeys {
+		t.Errorf("a node has %d keys, and the cluster %d", e.NodeKeys, e.Keys)
+	}
+	const bytesPerKey = 640 // what the memory engine counts for such a key
+	if data := float64(e.Provide.MemoryBytes) * dataShare * usableShare; data < float64(e.NodeKeys*bytesPerKey+e.CacheLimit) {
+		t.Errorf("%s are too little", size(e.Provide.MemoryBytes))
+	}
+	if _, err := run("--cache-limit", "1GiB", "--keys", "5", "--value", "1"); err == nil {
+		t.Error("a limit and a number of keys are accepted together")
+	}
+}
+
 // TestMeasurements checks that the model is within a quarter of the memory and the disk space that nodes have used.
 func TestMeasurements(t *testing.T) {
 	for _, m := range []struct {
