@@ -378,6 +378,14 @@ groups:
         annotations:
           summary: "The storage of {{ $labels.instance }} is full. It refuses writes except deletes."
           runbook_url: docs/runbook.md#dynamostoragefull
+      - alert: DynamoCacheCannotEvict
+        expr: >-
+          dynamo_cache_obstacle == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Database {{ $labels.database }} at {{ $labels.instance }} cannot keep its cache limit: {{ $labels.reason }}."
+          runbook_url: docs/runbook.md#dynamocachecannotevict
       - alert: DynamoStorageLow
         expr: >-
           dynamo_storage_room_state{state="low"} == 1

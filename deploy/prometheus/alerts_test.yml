@@ -354,3 +354,15 @@ tests:
       - {expr: 'count by (command) (ALERTS{alertname="DynamoRedisRefused"})', eval_time: 72m, exp_samples: [{labels: '{command="FLUSHDB"}', value: 1}]}
       - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 140m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 165m, exp_samples: [{labels: "{}", value: 1}]}
+
+  - name: a cache that cannot evict causes an alert with the reason, unless that ends soon
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_cache_obstacle{instance="n1",database="2",reason="catching_up"}', values: "1 1 0x20"}
+      - {series: 'dynamo_cache_obstacle{instance="n1",database="2",reason="no_majority"}', values: "0x4 1x9 0x7"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 3m, exp_samples: []}
+      - expr: count by (alertname, reason) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="DynamoCacheCannotEvict",reason="no_majority"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 18m, exp_samples: []}
