@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"errors"
@@ -164,6 +165,7 @@ type otherApplications struct {
 	logins             int
 	slowest            time.Duration
 	largest, leastFree uint64
+	smallest           uint64 // size of the cache after its first eviction
 }
 
 func newOtherApplications(t *testing.T, n *procs.Node) *otherApplications {
@@ -190,6 +192,9 @@ func (a *otherApplications) work(ctx context.Context) {
 		if st, err := a.node.Status(ctx); err == nil {
 			a.largest = max(a.largest, st.Caches[0].Bytes)
 			a.leastFree = min(a.leastFree, st.Room.Free)
+			if c := &st.Caches[0]; c.Evictions > 0 {
+				a.smallest = min(cmp.Or(a.smallest, c.Bytes), max(1, c.Bytes))
+			}
 		}
 	}
 }

@@ -49,6 +49,7 @@ func TestFullNodes(t *testing.T) {
 			c.do("flush and delete", c.flushAndDelete)
 			c.do("await the node's vote", func() { c.awaitVote(c.nodes[1]) })
 			c.do("write again", c.awaitWrites)
+			c.do("remove the tombstones", c.awaitPlenty) // they would stay while a node is down
 
 			c.do("fill with large values", func() { c.fill(false, guardedDatabase, ordinaryDatabase) })
 			c.do("kill a node", c.killLast)
@@ -208,6 +209,18 @@ func (c *fullCluster) awaitWrites() {
 			}
 			for _, db := range clients {
 				err = errors.Join(err, db.Set(c.t.Context(), "probe", make([]byte, largeValueBytes), 0).Err())
+			}
+			return err
+		})
+	}
+}
+
+func (c *fullCluster) awaitPlenty() {
+	for _, n := range c.running {
+		eventually.SucceedsWithin(c.t, spaceTimeout, time.Second, n.ID+" has plenty of space", func() error {
+			st, err := n.Status(c.t.Context())
+			if err == nil && st.Room.State != "plenty" {
+				return fmt.Errorf("it has %+v", st.Room)
 			}
 			return err
 		})

@@ -364,3 +364,13 @@
     - in: machine/replica.Replica.Complete
       condition: core.DigestOf(whole) == digest
       code: 'true'
+
+- name: deletes-skip-space
+  mistake: A full node stores each tombstone, although it may be larger than the value.
+  search: {plans: small-disks, seeds: 12, checkers: [space]}
+  edits:
+    - in: machine/replica.space.fitsDelete
+      after: if left >=
+      code: return true
+    - in: machine/replica.Replica.FitsReserve
+      start: return true
