@@ -185,7 +185,7 @@ cache-check: build ## overfill a limited database on small disks, and compare it
 
 .PHONY: full-check
 full-check: build ## fill the nodes of each engine, and free their space again: make full-check BENCH=bolt
-	@cd test/redis && $(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -parallel 3 -timeout 60m -run '^TestFullNodes$$/$(BENCH)' -cache.check
+	@cd test/redis && $(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -parallel 5 -timeout 60m -run '^TestFullNodes$$/$(BENCH)' -cache.check
 
 .PHONY: openapi-check
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1

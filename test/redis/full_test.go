@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -258,7 +259,7 @@ func (c *fullCluster) awaitVote(n *procs.Node) {
 // restartWithLimit does what the runbook says for a cache that has filled the disks.
 func (c *fullCluster) restartWithLimit() {
 	for _, n := range c.nodes {
-		n.Args = slices.Concat(n.Args, []string{"--cache-limit", fmt.Sprint(cacheDatabase, "=4MiB")})
+		n.Args = slices.Concat(n.Args, []string{"--cache-limit", fmt.Sprint(cacheDatabase, "=4MiB"), "--join", strings.Join(c.nodes.Addrs(), ",")})
 		must(c.t, n.Stop(c.t.Context()))
 		c.start(n)
 	}

@@ -282,7 +282,11 @@ func (c *catchUp) missed(out *core.Out) (keys []core.GuardedKey, cost int) {
 	for _, s := range c.merged() {
 		own, votes := c.m.load(s.Key, out)
 		cost += len(s.Key.Data()) + len(own.state)
-		if votes && s.Ballot > own.accepted && headOf(s.State).value.Version != headOf(own.state).value.Version {
+		newer := headOf(s.State).value.Version
+		if c.stage == repairing && newer != 0 && c.m.space.IsFull() {
+			continue // the round would use the reserve for its promise, and fail
+		}
+		if votes && s.Ballot > own.accepted && newer != headOf(own.state).value.Version {
 			keys = append(keys, s.Key)
 		}
 	}

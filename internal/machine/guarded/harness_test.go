@@ -39,21 +39,23 @@ type cluster struct {
 
 type node struct {
 	*Machine
-	store         *coretest.Disk
-	view          core.View
-	skew          time.Duration
-	freed         int // the sum of Frees, less what was written
-	full          bool
-	reserveUsed   bool // a full node has no reserve left
-	rewritesUsed  bool // and it has written as many records again as it may
-	keepsHeadroom bool
+	store          *coretest.Disk
+	view           core.View
+	skew           time.Duration
+	freed          int // the sum of Frees, less what was written
+	full           bool
+	reserveUsed    bool // a full node has no reserve left
+	rewritesUsed   bool // and it has written as many records again as it may
+	onlyForDeletes bool // the rest of its reserve is for deletes
+	keepsHeadroom  bool
 }
 
 func (n *node) Reserve(_ core.GuardedKey, _ int, needed func() bool) bool { return !n.full || needed() }
 func (n *node) HasSpace() bool                                            { return !n.full }
 func (n *node) IsFull() bool                                              { return n.full }
 func (n *node) FitsReserve(bytes int) bool                                { return bytes <= 0 || !n.reserveUsed }
-func (n *node) MayRewrite(int) bool                                       { return !n.rewritesUsed }
+func (n *node) CanSpare(bytes int) bool                                   { return bytes <= 0 || !n.reserveUsed && !n.onlyForDeletes }
+func (n *node) MayRewrite(int, bool) bool                                 { return !n.rewritesUsed }
 func (n *node) KeepsHeadroom() bool                                       { return n.keepsHeadroom }
 
 func newCluster(t *testing.T, owners string) *cluster {

@@ -52,8 +52,10 @@ type Space interface {
 	IsFull() bool
 	// FitsReserve reports whether a full disk can still store so many bytes, and leave enough to its engine. They may be negative.
 	FitsReserve(bytes int) bool
-	// MayRewrite reports whether a full disk can write a record of so many bytes again.
-	MayRewrite(bytes int) bool
+	// CanSpare is like FitsReserve, but also leaves enough for deletes.
+	CanSpare(bytes int) bool
+	// MayRewrite reports whether a full disk can write a record of so many bytes again, for a promise or after one.
+	MayRewrite(bytes int, promised bool) bool
 	// KeepsHeadroom returns core.Space.KeepsHeadroom.
 	KeepsHeadroom() bool
 }

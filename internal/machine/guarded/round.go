@@ -227,7 +227,8 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 
 // cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
 func (r *rounds) cleans(own *vote) bool {
-	if r.needsFullDisk && valueIn(own.state).Exists() { // the full disk has missed a lock, which its holder may want to renew
+	mayChange := r.m.mayChange(&own.record) || r.m.space.HasSpace() && valueIn(own.state).Exists()
+	if r.needsFullDisk && mayChange { // the full disk has missed a lock, which its holder may want to renew
 		return true
 	}
 	hasRecord := r.exists || own.promised != 0

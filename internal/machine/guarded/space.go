@@ -23,6 +23,8 @@ const (
 	usualSenders = 2
 	// numberGrowth is how much longer the numbers in a state may be when a process renews its lock.
 	numberGrowth = 8
+	// lockBytes is the size of the largest state that a full disk takes for a lock.
+	lockBytes = 4 << 10
 )
 
 // fullDiskPromises reports whether a full disk gives its promise for a key of which it has the record own.
@@ -32,7 +34,14 @@ func (m *Machine) fullDiskPromises(q *core.Prepare, own *record) bool {
 		return q.Cleans && m.space.FitsReserve(recordBytes(q.Key))
 	}
 	// A promise writes the whole record again.
-	return (q.Cleans || valueIn(own.state).Exists()) && m.space.MayRewrite(len(own.state))
+	return (q.Cleans || m.mayChange(own)) && m.space.MayRewrite(len(own.state), false)
+}
+
+// mayChange reports whether a full disk has the space to change a record's value without deleting it.
+func (m *Machine) mayChange(own *record) bool {
+	// Without this test, clients that change the TTLs of large values would use up the space that is needed to delete them.
+	mayBeLock := len(own.state) <= lockBytes
+	return valueIn(own.state).Exists() && (m.space.KeepsHeadroom() || mayBeLock || m.space.CanSpare(len(own.state)))
 }
 
 // fullDiskAccepts reports whether a full disk accepts the next state in place of its record own.
@@ -43,11 +52,14 @@ func (m *Machine) fullDiskAccepts(q *core.Accept, own *record, next *state) bool
 		// missed the key gets a record until then, so the rounds that run at one time limit the space.
 		return true
 	case addsNoData(own.state, next):
-		if next.value.Exists() && !m.space.MayRewrite(len(q.State)) {
-			return false
-		}
 		// Even a delete or a new TTL adds an outcome and a due entry. Without this limit, enough of them would stop the node.
-		return m.space.FitsReserve(m.growth(q, own) - numberGrowth)
+		growth := m.growth(q, own) - numberGrowth
+		if !next.value.Exists() {
+			return m.space.FitsReserve(growth)
+		}
+		// A client that waits may only want to read a state that a minority has stored.
+		fits := m.space.CanSpare(growth) || q.UsesReserve && m.space.FitsReserve(growth)
+		return fits && m.space.MayRewrite(len(q.State), true)
 	}
 	return q.UsesReserve && m.space.FitsReserve(len(q.State))
 }

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -183,5 +184,21 @@ func TestFullOwnersPaceRewrites(t *testing.T) {
 	}
 	if bad := c.mustRead("abc", "x"); bad != "" {
 		t.Error(bad)
+	}
+}
+
+func TestChangesLeaveTheReserveForDeletes(t *testing.T) {
+	c := newCluster(t, "abc")
+	large := value(strings.Repeat("x", 2*lockBytes))
+	c.set("abc", large)
+	for _, n := range c.nodes {
+		n.full, n.onlyForDeletes = true, true
+	}
+	change := c.write("a", core.GuardedWrite{Value: large})
+	c.run("abc", time.Second)
+	remove := c.write("a", core.GuardedWrite{})
+	c.run("abc", time.Second)
+	if change.Code != core.CodeStorageFull || !remove.won() {
+		t.Errorf("the change ends with %v, and the delete with %v", change.Code, remove.Code)
 	}
 }

@@ -31,6 +31,7 @@ func newGauge(o *Options) gauge {
 func (g *gauge) measure(m core.SpaceReport) {
 	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need, Reusable: m.Reusable})
 	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: m.KeepsHeadroom}
+	next.ForDeletes = g.space.Reserve() / 2 / g.shards
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && g.space.Last().Left/2 <= full
 	if next.Allowance > uint64(share.Of(ampleSpace, int(g.shards))) {

@@ -64,12 +64,20 @@ func (r *Replica) Reserve(key core.GuardedKey, bytes int, needed func() bool) bo
 // FitsReserve reports whether a full node can let its store grow by so many bytes, which may be negative.
 func (r *Replica) FitsReserve(bytes int) bool { return bytes <= 0 || r.space.fits(uint64(bytes)) }
 
+// CanSpare is like FitsReserve, for a change that deletes nothing. It leaves a part of the reserve to the deletes.
+func (r *Replica) CanSpare(bytes int) bool {
+	return bytes <= 0 || r.space.fits(uint64(bytes)+r.space.ForDeletes)
+}
+
 // MayRewrite reports whether a full node may replace a record by one of the same size. On a disk, the old record takes space until the
-// engine compacts it.
-func (r *Replica) MayRewrite(bytes int) bool {
-	s := &r.space
-	// The last record may exceed rewriteBytes. Otherwise a larger value could never be deleted, because that takes a promise.
-	return s.KeepsHeadroom || s.fits(uint64(bytes)) || s.used+s.usedBefore < rewriteBytes
+// engine compacts it. promised says that the node has just done so for a promise, and the change follows.
+func (r *Replica) MayRewrite(bytes int, promised bool) bool {
+	// The last record may exceed the limit. Otherwise a larger value could never be deleted, because that takes a promise.
+	s, limit := &r.space, uint64(rewriteBytes)
+	if promised { // a key cannot be read until a round has ended its promise
+		limit += rewriteBytes + uint64(bytes)
+	}
+	return s.KeepsHeadroom || s.fits(uint64(bytes)) || s.used+s.usedBefore < limit
 }
 
 // KeepsHeadroom returns core.Space.KeepsHeadroom.

@@ -138,11 +138,14 @@ func TestRewritesArePacedWithoutReserve(t *testing.T) {
 	h := newHarness(t)
 	key := core.NewGuardedKey(1, core.NewKey("k"))
 	rewrite := func(bytes int) bool {
-		return h.Reserve(key, bytes, func() bool { return h.MayRewrite(bytes) })
+		return h.Reserve(key, bytes, func() bool { return h.MayRewrite(bytes, false) })
 	}
 	h.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 1})
 	if !rewrite(100) || !rewrite(1<<20) {
 		t.Error("the first records are refused")
+	}
+	if !h.MayRewrite(1<<20, true) {
+		t.Error("the change that follows a promise is refused")
 	}
 	if rewrite(100) {
 		t.Error("a record is written again before the engine has had time to free space")

@@ -52,6 +52,8 @@ type Space struct {
 	// Allowance is the number of bytes that the shard may store until the next measurement, or UnlimitedSpace. In the state
 	// SpaceFull it is the reserve, which is only for deletes and for what keeps guarded keys usable.
 	Allowance uint64
+	// ForDeletes is the last part of the Allowance, which only deletes may use. It is half of the whole reserve.
+	ForDeletes uint64
 	// KeepsHeadroom is as in SpaceReport.
 	KeepsHeadroom bool
 	// Measurement is the number of the measurement. A shard takes each Allowance once.

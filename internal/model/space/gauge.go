@@ -131,11 +131,15 @@ func (g *Gauge) Thresholds() (low, full uint64) {
 // Allowance returns how many bytes the node may still store. It leaves half of the full threshold free, or what the engine needs,
 // because a node stops when its disk has no space at all. It does not end at the threshold, or the node would refuse writes without
 // ever becoming Full.
-func (g *Gauge) Allowance() uint64 {
+func (g *Gauge) Allowance() uint64 { return g.last.Left - min(g.last.Left, g.untouched()) }
+
+// Reserve returns the Allowance at the full threshold.
+func (g *Gauge) Reserve() uint64 {
 	_, full := g.Thresholds()
-	untouched := max(min(full/2, maxUntouched), min(g.last.Need, full-full/minReserveShare))
-	if g.last.Left <= untouched {
-		return 0
-	}
-	return g.last.Left - untouched
+	return full - g.untouched()
+}
+
+func (g *Gauge) untouched() uint64 {
+	_, full := g.Thresholds()
+	return max(min(full/2, maxUntouched), min(g.last.Need, full-full/minReserveShare))
 }
