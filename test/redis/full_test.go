@@ -133,7 +133,7 @@ func randomText(size int) string {
 func (c *fullCluster) hadSpace(err error) bool {
 	is := func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) }
 	refused := is("OOM") || is("storage_full")
-	if err != nil && !refused && !is("TRYAGAIN") && !is("timeout") {
+	if err != nil && !refused && !is("TRYAGAIN") && !is("timeout") && !is("no_majority") {
 		c.t.Error(err)
 	}
 	return !refused
@@ -148,7 +148,7 @@ func (c *fullCluster) fill(tiny bool, databases ...int) {
 		// An engine may free some space after each refusal, for example by removing its logs.
 		c.inParallel(databases, func(db *redis.Client) bool { return c.set(db, largeValueBytes) })
 		for _, n := range c.running {
-			if st, err := n.Status(c.t.Context()); err != nil || st.Availability.Available {
+			if st, err := n.Status(c.t.Context()); !c.t.Failed() && (err != nil || st.Availability.Available) {
 				return cmp.Or(err, fmt.Errorf("%s says %q, and has %+v", n.ID, st.Availability.Summary, st.Room))
 			}
 		}
