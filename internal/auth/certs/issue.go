@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"net/url"
 	"strings"
 	"time"
 
@@ -63,9 +62,17 @@ func OpenAuthority(cert, key string) (*Authority, error) {
 
 // Node returns a certificate for a node that can be reached at these hosts.
 func (a *Authority) Node(n id.Node, hosts []string, now time.Time, lifetime time.Duration) (*Issued, error) {
+	return a.Nodes(Nodes{n}, hosts, now, lifetime)
+}
+
+// Nodes is like Node, for one or more nodes that share the certificate.
+func (a *Authority) Nodes(nodes Nodes, hosts []string, now time.Time, lifetime time.Duration) (*Issued, error) {
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "node " + string(n)}, URIs: []*url.URL{uriOf(n)},
+		Subject:     pkix.Name{CommonName: "node " + string(nodes[0])},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	for _, n := range nodes {
+		template.URIs = append(template.URIs, uriOf(n))
 	}
 	for _, host := range hosts {
 		if !IsHost(host) {

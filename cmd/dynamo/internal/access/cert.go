@@ -29,6 +29,9 @@ const (
 	authorityDays = 10 * 365
 	defaultDays   = 365 // for nodes and clients
 	maxDays       = 100 * 365
+
+	// maxSharingNodes keeps a certificate below the 64 KiB that TLS libraries accept.
+	maxSharingNodes = 500
 )
 
 // Commands returns the commands of this package.
@@ -104,38 +107,65 @@ func newCertNode() *cobra.Command {
 	var c certificate
 	const maxHosts = 100
 	cmd := &cobra.Command{
-		Use:   "node ID [HOST...]",
+		Use:   "node ID[,ID...] [HOST...]",
 		Short: "Create a certificate for a node",
 		Long: `Create a certificate for the node with this ID: ID.pem, and its private key
 ID-key.pem. List all hosts at which other nodes and clients reach the node, as
 names or IP addresses, without ports. Without a host, the certificate is for a
 node that only this machine reaches.
 
+Nodes can share a certificate, such as the pods of a Helm release. List their
+IDs with commas; the files get the name of the first one. These nodes can
+impersonate each other.
+
 To renew a certificate, repeat the command with --overwrite, and replace the
 node's files. It reloads them without a restart.`,
 		Example: `  dynamo cert node n1 10.0.0.1 n1.example.com
-  dynamo cert node n1 10.0.0.1 n1.example.com --overwrite`,
+  dynamo cert node n1 10.0.0.1 n1.example.com --overwrite
+  dynamo cert node n1,n2,n3 db.example.com '*.db.example.com'`,
 		Args: cli.Arguments(1, 1+maxHosts),
 	}
 	c.register(cmd, defaultDays)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		node, err := id.ParseNode(args[0])
+		nodes, err := parseSharingNodes(args[0])
 		if err != nil {
 			return cli.Usage(cmd, err)
 		}
+		name := string(nodes[0])
 		hosts := args[1:]
 		if len(hosts) == 0 {
 			hosts = loopbackHosts()
 		}
-		made, err := c.issue(cmd, args[0], func(a *certs.Authority) (*certs.Issued, error) {
-			return a.Node(node, hosts, time.Now(), c.lifetime())
+		made, err := c.issue(cmd, name, func(a *certs.Authority) (*certs.Issued, error) {
+			return a.Nodes(nodes, hosts, time.Now(), c.lifetime())
 		})
 		if err != nil {
 			return err
 		}
-		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), c.nodeAdvice(args[0], hosts[0]))
+		at := " at " + strings.Join(hosts, ", ")
+		if len(nodes) > 1 {
+			return c.save(cmd, made, name, "the nodes "+nodes.String()+at, "Give each of these nodes both files and "+c.path(authorityName+".pem")+".")
+		}
+		return c.save(cmd, made, name, "the node "+name+at, c.nodeAdvice(name, hosts[0]))
 	}
 	return cmd
+}
+
+// parseSharingNodes returns the IDs in a list with commas, each once.
+func parseSharingNodes(list string) (nodes certs.Nodes, err error) {
+	for text := range strings.SplitSeq(list, ",") {
+		n, err := id.ParseNode(strings.TrimSpace(text))
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+		if len(nodes) > maxSharingNodes {
+			return nil, fmt.Errorf("at most %d nodes can share a certificate", maxSharingNodes)
+		}
+	}
+	return nodes, nil
 }
 
 // nodeAdvice returns the next step for the certificate of a node, before that is saved.
