@@ -60,7 +60,7 @@ func groups() []group {
 		{"Read and write keys", []string{"get", "put", "delete", "keys", "collections", "rows", "watch", "ttl", "counter", "set", "map", "lock"}},
 		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
 		{"Check and change the cluster", []string{"status", "top", "explain", "layout", "leave", "replace", "remove"}},
-		{"Work on a stopped node", []string{"doctor", "salvage", "migrate"}},
+		{"Work on a data directory", []string{"doctor", "salvage", "migrate", "discard"}},
 		{"Set up access", []string{"cert", "user", "profile"}},
 		{"Plan and measure", []string{"size", "check-redis", "bench"}},
 		{"About this program", []string{"help", "exit-codes", "version", "completion"}},

@@ -20,6 +20,9 @@ const (
 	asideSuffix = ".json"
 )
 
+// ErrNotAside means that a path does not name data that SetAside has renamed.
+var ErrNotAside = errors.New("is not a folder with data that was set aside")
+
 func asideIdentity(instance uint64) string {
 	return fmt.Sprintf("%s%016x%s", asidePrefix, instance, asideSuffix)
 }
@@ -83,12 +86,11 @@ func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
 		o.FS = vfs.OS()
 	}
 	folder = filepath.Clean(folder)
-	d := directory{fs: o.FS, path: o.FS.PathDir(folder), drivers: drivers}
-	instance, engine, ok := parseAsideFolder(o.FS.PathBase(folder))
-	if !ok || !isEngine(engine, drivers) || d.lacks(o.FS.PathBase(folder)) {
-		return nil, fmt.Errorf("%s is not a folder with data that was set aside; such a folder is in the data directory, and its name is %sINSTANCE-ENGINE", folder, asidePrefix)
+	d, identity, err := findAside(o.FS, folder, drivers)
+	if err != nil {
+		return nil, err
 	}
-	i, err := d.read(asideIdentity(instance))
+	i, err := d.read(identity)
 	if err != nil {
 		return nil, err
 	}
@@ -98,6 +100,32 @@ func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
 	}
 	o.Engine, o.Node, o.Compress = i.Engine, i.Node, i.Format >= FormatLayered
 	return driver.Open(folder, false, o)
+}
+
+// RemoveAside removes a folder with data that SetAside has renamed, and its identity file. A node may run meanwhile.
+func RemoveAside(fs vfs.FS, folder string, drivers ...Driver) error {
+	folder = filepath.Clean(folder)
+	d, identity, err := findAside(fs, folder, drivers)
+	if err != nil {
+		return err
+	}
+	// An identity without its folder would look like an interrupted SetAside. A folder without it can still be removed.
+	if !d.lacks(identity) {
+		if err := d.remove(identity); err != nil {
+			return err
+		}
+	}
+	return fs.RemoveAll(folder)
+}
+
+// findAside returns the data directory of a folder that SetAside has renamed, and the name of the folder's identity file.
+func findAside(fs vfs.FS, folder string, drivers []Driver) (d directory, identity string, err error) {
+	d = directory{fs: fs, path: fs.PathDir(folder), drivers: drivers}
+	instance, engine, ok := parseAsideFolder(fs.PathBase(folder))
+	if !ok || !isEngine(engine, drivers) || d.lacks(fs.PathBase(folder)) {
+		return d, "", fmt.Errorf("%s %w; such a folder is in the data directory, and its name is %sINSTANCE-ENGINE", folder, ErrNotAside, asidePrefix)
+	}
+	return d, asideIdentity(instance), nil
 }
 
 func (d directory) setAside() (folder string, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
 // BoltAlias is another name of the engine bolt. Users may type it, but no data directory and no output has it.
@@ -56,6 +57,11 @@ func ListAside(o storage.Options) (folders []string, err error) {
 // OpenAside calls storage.OpenAside with all drivers.
 func OpenAside(o storage.Options, folder string) (storage.Engine, error) {
 	return storage.OpenAside(o, folder, Drivers()...)
+}
+
+// RemoveAside calls storage.RemoveAside with all drivers.
+func RemoveAside(folder string) error {
+	return storage.RemoveAside(vfs.OS(), folder, Drivers()...)
 }
 
 // Room calls storage.Room with all drivers.

@@ -22,7 +22,7 @@ import (
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newBackup(), newRestore(), newExport(), newImport(), newDoctor(), newSalvage(), newMigrate()}
+	return []*cobra.Command{newBackup(), newRestore(), newExport(), newImport(), newDoctor(), newSalvage(), newMigrate(), newDiscard()}
 }
 
 // stdStream is the name of standard input and output in place of a file.
