@@ -199,6 +199,9 @@ type Config struct {
 	//
 	// It is necessary if the node listens on all interfaces. Port 0 means the listening port.
 	AdvertiseAddr string
+	// IP address to which the host name in advertise-addr leads; other nodes try it first, so
+	// that they need not wait for DNS after it has changed.
+	AdvertiseIP string
 	// Name of the failure domain, such as a rack or an availability zone, up to 64 bytes of
 	// UTF-8; replicas are in different zones if possible.
 	Zone string

@@ -269,6 +269,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n := &o.Runtime.Node
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight
 	n.MoveFrom = c.MoveFrom
+	n.IP = c.AdvertiseIP
 	n.Shards = cmp.Or(c.Shards, settings.DefaultShards(runtime.GOMAXPROCS(0), debug.SetMemoryLimit(-1)))
 	o.Storage.Cores = min(n.Shards, runtime.GOMAXPROCS(0))
 	n.Coordinator = c.coordinatorConfig()

@@ -32,6 +32,8 @@ type Status struct {
 	VotersLost bool
 	// OtherLine has the nodes that follow another line of decisions since a loss was accepted. They are a second cluster.
 	OtherLine []string
+	// Stranded is set if this node reaches no majority of its members, and another cluster answers at the address of one of them.
+	Stranded string
 	// NotJoined names an address of Config.Seeds that is in another cluster or has other TLS settings, and says why this
 	// node does not join that cluster and what to do. It is empty if there is no such address.
 	NotJoined string
@@ -319,7 +321,7 @@ func statusOf(st core.ClusterStatus) Status {
 			Version: s.Layout.Version, Partitions: s.Layout.Partitions, Replicas: s.Layout.Replicas, R: s.Layout.R, W: s.Layout.W,
 			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
 		},
-		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
+		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, Stranded: s.Stranded, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
 		Provisional: s.Provisional, Unverified: s.Unverified, Untrusted: s.Untrusted, VotersLost: s.VotersLost, OtherLine: s.OtherLine,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
 		Replication: replicationOf(s.Replication), Drain: drainOf(s.Drain),

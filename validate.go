@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -51,6 +52,10 @@ func (c *Config) Validate() error {
 	}
 	if c.AdvertiseAddr != "" {
 		f.address("AdvertiseAddr", c.AdvertiseAddr, true)
+	}
+	if c.AdvertiseIP != "" {
+		ip, err := netip.ParseAddr(c.AdvertiseIP)
+		f.check(err == nil && !ip.IsUnspecified() && ip.Zone() == "", "AdvertiseIP is %q; it must be an IP address without a port, such as 10.0.0.1", c.AdvertiseIP)
 	}
 	c.checkSentinel(&f)
 	c.checkOrigins(&f)

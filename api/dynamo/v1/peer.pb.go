@@ -6857,7 +6857,9 @@ type Member struct {
 	// Disk_full says that the member refuses new data. Older releases ignore it.
 	DiskFull bool `protobuf:"varint,36,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	// Cache_limits has the size limits of the member's databases, such as "2=10GiB". Older releases ignore it.
-	CacheLimits   string `protobuf:"bytes,37,opt,name=cache_limits,json=cacheLimits,proto3" json:"cache_limits,omitempty"`
+	CacheLimits string `protobuf:"bytes,37,opt,name=cache_limits,json=cacheLimits,proto3" json:"cache_limits,omitempty"`
+	// Ip is the IP address to which the host name in addr leads, or empty. Older releases ignore it.
+	Ip            string `protobuf:"bytes,38,opt,name=ip,proto3" json:"ip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7133,6 +7135,13 @@ func (x *Member) GetDiskFull() bool {
 func (x *Member) GetCacheLimits() string {
 	if x != nil {
 		return x.CacheLimits
+	}
+	return ""
+}
+
+func (x *Member) GetIp() string {
+	if x != nil {
+		return x.Ip
 	}
 	return ""
 }
@@ -7952,7 +7961,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xc1\b\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xd1\b\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -7993,7 +8002,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x0esentinel_claim\x18\" \x01(\x04R\rsentinelClaim\x12)\n" +
 	"\x10redis_recovering\x18# \x01(\bR\x0fredisRecovering\x12\x1b\n" +
 	"\tdisk_full\x18$ \x01(\bR\bdiskFull\x12!\n" +
-	"\fcache_limits\x18% \x01(\tR\vcacheLimits\"\xd4\x01\n" +
+	"\fcache_limits\x18% \x01(\tR\vcacheLimits\x12\x0e\n" +
+	"\x02ip\x18& \x01(\tR\x02ip\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

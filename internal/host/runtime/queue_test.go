@@ -161,6 +161,8 @@ func (s *sink) Reach(string) {}
 
 func (s *sink) Redial(addr string) { s.redialed[addr] = len(s.sent) }
 
+func (s *sink) Announce(string, id.Node, string) {}
+
 func (s *sink) Close() error { return nil }
 
 // TestFullQueueRefusesPeers checks that requests of peers are refused as overloaded if the queue

@@ -33,6 +33,8 @@ type Transport interface {
 	Flush(addr string)
 	Reach(addr string)  // a node at addr has contacted this one, so it can be reached
 	Redial(addr string) // connect again: the host name in addr led to the wrong node
+	// Announce says that a node with the host name in addr is at an IP address.
+	Announce(addr string, node id.Node, ip string)
 	Close() error
 }
 
@@ -206,6 +208,10 @@ func (r *Runtime) publish() {
 	if status.NotJoined != "" && status.NotJoined != before.NotJoined {
 		r.logger.Warn("this node does not join the cluster of a seed", "reason", status.NotJoined)
 	}
+	if status.Stranded != "" && before.Stranded == "" {
+		r.logger.Error("another cluster has taken the place of this node's cluster", "reason", status.Stranded)
+	}
+	r.announceMembers(before, &status)
 	r.logVoters(before, &status)
 	r.logSpace(before.Space, status.Space)
 	if status.Trees.Wrong > before.Trees.Wrong {

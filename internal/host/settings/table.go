@@ -146,6 +146,8 @@ func cluster() []Setting {
 			"number of new nodes that wait for each other and then form a cluster, %s; give all of them the same number, and the same addresses to join"),
 		setting("AdvertiseAddr", "advertise-addr", "", nil,
 			"host:port at which other nodes reach this one; if empty, the listening address"),
+		setting("AdvertiseIP", "advertise-ip", "", nil,
+			"IP address to which the host name in advertise-addr leads; other nodes try it first, so that they need not wait for DNS after it has changed"),
 		setting("Zone", "zone", "", upToBytes(ring.MaxZoneBytes),
 			"name of the failure domain, such as a rack or an availability zone, %s; replicas are in different zones if possible"),
 		setting("Datacentre", "datacentre", "", upToBytes(ring.MaxZoneBytes),

@@ -27,7 +27,7 @@ func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers
 	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.DistanceTo, &streams), "grpc": streams, "http": httpjson.Carrier()}
 	t, err := transport.New(transport.Options{
 		Self: s.id, Handler: h, Mono: mono, Carrier: carriers[s.options.Transport],
-		Logger: s.logger, Dial: s.dialPeer, Rule: s.options.PeerRule, ConnectFailed: h.ConnectFailed,
+		Logger: s.logger, Dial: s.dialPeer, DialAt: s.dialPeerAt, Rule: s.options.PeerRule, ConnectFailed: h.ConnectFailed,
 	})
 	if err != nil {
 		return nil, err

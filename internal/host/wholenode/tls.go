@@ -91,14 +91,19 @@ func (s *Service) dial(ctx context.Context, addr string) (net.Conn, error) {
 // dialPeer connects to the host and port of a peer, with TLS if that is on. While a cluster moves to
 // TLS, it uses a connection without TLS to a peer that has none yet.
 func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := s.dial(ctx, addr)
+	return s.dialPeerAt(ctx, addr, addr)
+}
+
+// dialPeerAt is dialPeer over a connection to another address. The certificate must still be for addr.
+func (s *Service) dialPeerAt(ctx context.Context, addr, at string) (net.Conn, error) {
+	conn, err := s.dial(ctx, at)
 	if err != nil || s.certs == nil {
 		return conn, err
 	}
 	secure, err := s.certs.Client(ctx, frame.BelowTLS(conn), addr)
 	switch {
 	case s.options.PeerRule.Plain && certs.IsPlain(err):
-		return s.dial(ctx, addr)
+		return s.dial(ctx, at)
 	case err == nil:
 		if _, err = s.options.PeerRule.Nodes(certs.StateOf(secure)); err != nil {
 			err = errors.Join(err, secure.Close())

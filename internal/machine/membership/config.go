@@ -92,8 +92,9 @@ type Config struct {
 	HasSetAside bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool
-	// CacheLimits is announced to the peers; see core.Member.
+	// CacheLimits and IP are announced to the peers; see core.Member.
 	CacheLimits string
+	IP          string
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.
@@ -151,6 +152,7 @@ func initialRecord(c *Config) core.Member {
 		State:      core.Joining,
 
 		CacheLimits: c.CacheLimits,
+		IP:          c.IP,
 	}
 }
 

@@ -69,3 +69,39 @@ func TestLoneNodeReportsARefusal(t *testing.T) {
 		t.Errorf("the status says %q", got)
 	}
 }
+
+// Two nodes of an old cluster return, while a new cluster has the addresses of the other three.
+func TestMinorityNoticesThatItsClusterWasReplaced(t *testing.T) {
+	w, nodes := growCluster(t, 5)
+	replaced, left := nodes[:3], nodes[3:]
+	for _, a := range replaced {
+		for _, b := range left {
+			w.setCut(string(a.cfg.Self), string(b.cfg.Self), true)
+		}
+	}
+	w.run(time.Minute)
+	for _, n := range nodes {
+		if why := n.machine.Status().Stranded; why != "" {
+			t.Errorf("in a network partition, %s says: %s", n.cfg.Self, why)
+		}
+	}
+
+	for _, n := range nodes {
+		n.crash()
+	}
+	clear(w.cut)
+	for i, n := range replaced {
+		n.store, n.cfg.Instance, n.cfg.Seeds = newStore(), uint64(100+i), []string{replaced[0].cfg.Addr}
+		n.restart(t)
+	}
+	w.run(10 * time.Second)
+	for _, n := range left {
+		n.restart(t)
+	}
+	w.run(3 * time.Second)
+	for i, n := range nodes {
+		if why := n.machine.Status().Stranded; strings.Contains(why, "another cluster answers") != (i >= len(replaced)) {
+			t.Errorf("%s says %q", n.cfg.Self, why)
+		}
+	}
+}

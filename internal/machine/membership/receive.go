@@ -78,6 +78,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		m.joiner.AnswerJoiner(now, e, sender, state, out)
 	case state.Cluster != m.roster.Cluster:
 		m.counters.Foreign++
+		m.noteOtherCluster(&sender)
 		m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.joiner.JoinableCluster(sender.ID)), out)
 	case m.topology.IsRemoved(&sender):
 		state := m.gossip.OwnRecord(m.roster.Cluster)
@@ -123,6 +124,8 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 		}
 	case m.joiner.HandleOtherCluster(now, e, &sender, state, wasForeign, out):
 		m.joinCluster(now, &sender, state)
+	default:
+		m.noteOtherCluster(&sender)
 	}
 }
 
@@ -158,6 +161,9 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 		t.NoteLayoutNumber(e.Stamp)
 	}
 	t.NoteSameLine(sender.Disk())
+	if p, ok := m.roster.Peer(sender.ID); ok {
+		p.TakenAddr = ""
+	}
 	m.roster.Merge(now, &sender, state)
 	if own {
 		t.AdoptLayouts(state.Layouts)

@@ -117,6 +117,7 @@ func (m *Machine) Status() core.ClusterStatus {
 	s.Unverified, s.Untrusted = !m.disk.Verified, m.disk.Untrusted()
 	s.Provisional = m.disk.IsProvisional()
 	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)
+	s.Stranded = m.whyStranded(s.Reachable)
 	s.Blocking = m.planner.Blocking()
 	if newest := m.topology.Published.Newest(); newest != nil {
 		s.Replicas = newest.Replicas()

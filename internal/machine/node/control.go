@@ -34,6 +34,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		Start:          o.Start,
 		Instance:       o.Instance,
 		Addr:           o.Addr,
+		IP:             o.IP,
 		Zone:           o.Zone,
 		Datacentre:     o.Datacentre,
 		MoveFrom:       o.MoveFrom,

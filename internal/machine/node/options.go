@@ -23,6 +23,7 @@ type Options struct {
 	Start      uint64 // a new random number for each start of the process
 	Instance   uint64 // of the data directory
 	Addr       string // at which peers reach this node
+	IP         string // see core.Member
 	Zone       string
 	Datacentre string
 	MoveFrom   string // the datacentre that this node may leave for Datacentre

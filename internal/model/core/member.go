@@ -99,6 +99,8 @@ type Member struct {
 	Redis    RedisOffer
 	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
 	CacheLimits string
+	// IP is the IP address to which the host name in Addr leads, or empty. Peers try it first, because DNS may have an old one.
+	IP string
 }
 
 // Disk returns the data directory of the member.
@@ -424,6 +426,8 @@ type ClusterStatus struct {
 	VotersLost bool
 	// OtherLine has the nodes that follow another line of decisions, and so are a second cluster, sorted.
 	OtherLine []id.Node
+	// Stranded says why this node seems to be left over from a cluster that another one has replaced, or is empty.
+	Stranded string
 	// Provisional, Unverified and Untrusted are as in View.
 	Provisional bool
 	Unverified  bool

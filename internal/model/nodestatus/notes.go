@@ -69,6 +69,7 @@ func (n *noteList) addCluster(st *Status) {
 	n.urgentWhen(st.RemovedBy != "", "%s and others have removed this node with --force, so %s", st.RemovedBy, twoClusters)
 	n.urgentWhen(st.RemovedBy == "" && len(st.OtherLine) > 0, "this node and %s have different decisions since a loss was accepted, so %s",
 		strings.Join(st.OtherLine, ", "), twoClusters)
+	n.urgentWhen(st.Stranded != "", "%s, so %s", st.Stranded, twoClusters)
 	n.urgentWhen(st.VotersLost, "all voters that this node knows have lost their disks, but it may not know all members; "+
 		"first start or reconnect the other members, and name one of them in --join; only if none is missing, use 'dynamo layout accept-loss'")
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
@@ -103,7 +104,7 @@ func (n *noteList) addOldDisks(st *Status) {
 			"start or remove the dead members", untrusted)
 	for _, folder := range st.SetAside {
 		n.when(true, "this node has set data aside in %s, which may have the only copy of some writes; "+
-			"check it with 'dynamo export --set-aside FOLDER' before you remove it", folder)
+			"check it with 'dynamo export --set-aside FOLDER' before you remove it with 'dynamo discard FOLDER'", folder)
 	}
 }
 

@@ -33,6 +33,8 @@ type Status struct {
 	VotersLost bool `json:"voters_lost,omitzero"`
 	// OtherLine has the nodes that follow another line of decisions since a loss was accepted. They are a second cluster.
 	OtherLine []string `json:"other_line,omitempty"`
+	// Stranded is set if this node reaches no majority of its members, and another cluster answers at the address of one of them.
+	Stranded string `json:"stranded,omitempty"`
 	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
 	NotJoined string `json:"not_joined,omitempty"`
 	// SetAside has the folders with data that this node has set aside. They may have the only copy of some writes.
@@ -266,6 +268,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Members:           membersOf(&st),
 		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.ShownPhase().String()},
 		NotJoined:         st.NotJoined,
+		Stranded:          st.Stranded,
 		RemovedBy:         string(st.ExpelledBy),
 		VotersLost:        st.VotersLost,
 		OtherLine:         namesOf(st.OtherLine),

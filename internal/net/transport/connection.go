@@ -40,16 +40,16 @@ type connection struct {
 
 // connect connects to addr and waits for the peer's hello. The hello detects a peer that accepts
 // connections but does not answer, such as a suspended process, before it gets any message.
-func (t *Transport) connect(carrier *Carrier, addr string) (*connection, error) {
+func (t *Transport) connect(ctx context.Context, carrier *Carrier, addr string, r route) (*connection, error) {
 	if carrier.CheckAddr != nil {
 		if err := carrier.CheckAddr(addr); err != nil {
 			return nil, err
 		}
 	}
 	c := &connection{partBytes: carrier.PartBytes, pauses: t.pauses.Now()}
-	err := t.handshake(c, carrier, addr)
+	err := t.handshake(ctx, c, carrier, addr, r)
 	if errors.Is(err, ErrUnsupported) && carrier.Fallback != nil {
-		return t.connect(carrier.Fallback, addr)
+		return t.connect(ctx, carrier.Fallback, addr, r)
 	}
 	if err != nil {
 		return nil, err
@@ -73,16 +73,22 @@ func (t *Transport) reportConnectFailure(addr string, err error) {
 }
 
 // handshake opens the link of c within ConnectTimeout.
-func (t *Transport) handshake(c *connection, carrier *Carrier, addr string) error {
-	ctx, cancel := context.WithTimeoutCause(t.ctx, ConnectTimeout, errConnectTimeout)
+func (t *Transport) handshake(ctx context.Context, c *connection, carrier *Carrier, addr string, r route) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, ConnectTimeout, errConnectTimeout)
 	defer cancel()
-	conn, err := t.options.Dial(ctx, addr)
+	conn, err := t.dial(ctx, addr, r)
 	if err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	if c.nodes, err = t.options.Rule.Nodes(certs.StateOf(conn)); err == nil {
-		c.link, c.format, err = carrier.Handshake(conn, addr, c.nodes)
+		expected := c.nodes
+		if r.node != "" && c.nodes.Include(r.node) {
+			expected = certs.Nodes{r.node}
+		} else if r.node != "" {
+			expected = certs.Nodes{} // the certificate is that of another node, so no hello is right
+		}
+		c.link, c.format, err = carrier.Handshake(conn, addr, expected)
 	}
 	if !stop() {
 		if err == nil {

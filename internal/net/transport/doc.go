@@ -25,7 +25,8 @@
 // A peer connects if there is something to send, and once after a connection in use has broken, so
 // that Options.ConnectFailed reports a crashed node at once. After a failed attempt the next one follows
 // after a pause, which grows from 50 ms to a second (pace.go). Until then all messages for the
-// address fail at once.
+// address fail at once. Each attempt first tries the IP address that the node has announced, if there
+// is one (announce.go).
 //
 // # Guarantees
 //

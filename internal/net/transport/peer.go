@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"runtime"
@@ -20,6 +21,8 @@ type peer struct {
 	redial  chan struct{} // capacity 1; signals that the connection must be replaced
 	used    atomic.Bool   // something was sent by flushAtOnce since the idle timer was set
 	waiting atomic.Bool   // the queue will be flushed after longestWait
+
+	endAttempt context.CancelCauseFunc // of the latest attempt to connect; Transport.mu guards it
 
 	reconnect <-chan time.Time // fires when a broken connection is to be replaced; only the peer's goroutine uses it
 
@@ -194,7 +197,7 @@ func (p *peer) ready() bool {
 		return false
 	}
 	var err error
-	if p.conn, err = p.t.connect(&p.t.options.Carrier, p.addr); err != nil {
+	if p.conn, err = p.connect(); err != nil {
 		attempts := p.pace.failed()
 		p.t.options.Logger.Debug("cannot connect to peer", "addr", p.addr, "attempt", attempts, "error", err)
 		p.t.reportConnectFailure(p.addr, err)

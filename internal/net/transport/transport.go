@@ -38,6 +38,9 @@ type Options struct {
 	// Dial connects to a host and port, with TLS if that is configured. nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// DialAt is like Dial, but connects to at, an IP address and port that the node at addr has announced. nil means Dial(at).
+	DialAt func(ctx context.Context, addr, at string) (net.Conn, error)
+
 	// ConnectFailed is called when an attempt to connect to addr has failed without a timeout, usually because no process
 	// listens there. It must not block, and may be nil.
 	ConnectFailed func(addr string)
@@ -66,6 +69,7 @@ type Transport struct {
 	mu     sync.RWMutex // Send only needs a read lock, even while it adds to a queue
 	closed bool
 	peers  map[string]*peer // by address
+	routes map[string]route // by address; see Announce
 }
 
 // New returns a transport that can send. It receives through the servers of the carriers.
@@ -82,8 +86,11 @@ func New(o Options) (*Transport, error) {
 	if o.Dial == nil {
 		o.Dial = Dial
 	}
+	if o.DialAt == nil {
+		o.DialAt = func(ctx context.Context, _, at string) (net.Conn, error) { return o.Dial(ctx, at) }
+	}
 	t := &Transport{
-		options: o, pauses: NewPauses(o.Mono), memory: newMemory(), peers: map[string]*peer{},
+		options: o, pauses: NewPauses(o.Mono), memory: newMemory(), peers: map[string]*peer{}, routes: map[string]route{},
 		encoders: sync.Pool{New: func() any { return new(wire.Encoder) }},
 	}
 	t.large = newAssembler(t.memory)

@@ -45,6 +45,9 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	notFilled := nodestatus.WhyNotFilled(&st)
 	switch unavailable := s.whyUnavailable(&st, q.available); {
 	case out.Status != "serving":
+	case st.Stranded != "" && (q.peers > 0 || q.available != ""):
+		// A load balancer would divide the clients between two clusters, and neither would see the other's writes.
+		out.Reason = st.Stranded
 	case st.Reachable < q.peers:
 		out.Reason = fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, q.peers)
 	case q.filled && notFilled != "":

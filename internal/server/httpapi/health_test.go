@@ -21,3 +21,13 @@ func TestHealthWithInvalidCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestStrandedNodeIsNotReady(t *testing.T) {
+	for query, want := range map[string]int{"": 200, "?peers=1": 503, "?available=ordinary": 503} {
+		s, w := newServer(&fake{status: core.ClusterStatus{Serving: true, Reachable: 1, Stranded: "another cluster answers"}}), httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/health"+query, http.NoBody))
+		if w.Code != want || strings.Contains(w.Body.String(), "another cluster answers") != (want == 503) {
+			t.Errorf("%q: %d %s", query, w.Code, w.Body)
+		}
+	}
+}

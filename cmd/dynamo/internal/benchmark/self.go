@@ -31,7 +31,7 @@ type selfCluster struct {
 // because they differ between the nodes or this program sets them.
 func ownSettings() []string {
 	return []string{
-		"id", "listen", "data", "join", "advertise-addr", "zone", "weight", "layout-delay", "force-serve",
+		"id", "listen", "data", "join", "advertise-addr", "advertise-ip", "zone", "weight", "layout-delay", "force-serve",
 		"tls-cert", "tls-key", "tls-ca", "users",
 	}
 }

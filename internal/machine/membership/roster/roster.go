@@ -71,6 +71,9 @@ type Peer struct {
 	Stamp   core.Stamp // of its newest layouts
 	Decided uint64     // number of its newest decision
 
+	// TakenAddr is the peer's address if a node of another cluster has used it since the peer's latest message, or empty.
+	TakenAddr string
+
 	sendsLeft int // number of messages that still include the record; above 0 while the peer is in Roster.updates
 }
 

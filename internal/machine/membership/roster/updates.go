@@ -50,9 +50,11 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 // recordSize returns the maximum encoded size of a record.
 func recordSize(rec *core.Member) int {
 	size := recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.HomeID) + len(rec.Fill.WaitsFor)
-	if rec.CacheLimits != "" {
-		const tagAndLength = 4
-		size += tagAndLength + len(rec.CacheLimits)
+	for _, optional := range []string{rec.CacheLimits, rec.IP} {
+		if optional != "" {
+			const tagAndLength = 4
+			size += tagAndLength + len(optional)
+		}
 	}
 	if rec.Redis != (core.RedisOffer{}) {
 		size += offerBytes + len(rec.Redis.Addr) + len(rec.Redis.SentinelAddr)

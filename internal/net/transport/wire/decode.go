@@ -547,6 +547,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		DiskHangs:   in.DiskHangs,
 		DiskFull:    in.DiskFull,
 		CacheLimits: in.CacheLimits,
+		IP:          in.Ip,
 		AcceptsLoss: in.AcceptsLoss,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
@@ -584,6 +585,7 @@ func checkMember(in *dynamov1.Member) error {
 		checkText("address for Redis", in.RedisAddr, 0, MaxAddrBytes),
 		checkText("address for Sentinel", in.SentinelAddr, 0, MaxAddrBytes),
 		checkText("list of cache limits", in.CacheLimits, 0, core.MaxCacheLimitsBytes),
+		checkText("IP address", in.Ip, 0, MaxAddrBytes),
 		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
 		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
 		checkText("site", in.Site, 0, ring.MaxZoneBytes))

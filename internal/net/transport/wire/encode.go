@@ -350,6 +350,7 @@ func member(m *core.Member) *dynamov1.Member {
 		DiskHangs:    m.DiskHangs,
 		DiskFull:     m.DiskFull,
 		CacheLimits:  m.CacheLimits,
+		Ip:           m.IP,
 		AcceptsLoss:  m.AcceptsLoss,
 		Site:         m.HomeID,
 		Renewed:      m.Renewed,

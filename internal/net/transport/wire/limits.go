@@ -182,6 +182,9 @@ func stateSize(s core.GossipState) int {
 		if m.CacheLimits != "" {
 			size += fieldBytes + len(m.CacheLimits)
 		}
+		if m.IP != "" {
+			size += fieldBytes + len(m.IP)
+		}
 		if m.Redis != (core.RedisOffer{}) {
 			size += 2*fieldBytes + len(m.Redis.Addr) + len(m.Redis.SentinelAddr) + 4*varintBytes
 		}
