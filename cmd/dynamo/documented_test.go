@@ -28,6 +28,10 @@ func TestDocumentedSettings(t *testing.T) {
 	}
 	generated.Part(t, "../../docs/settings.md", "settings", settingsTable(serve.Flags()), *update)
 	generated.File(t, "../../config.go", func(source string) string { return withComments(serve.Flags(), source) }, *update)
+
+	var names strings.Builder // the Helm chart refuses other settings
+	serve.Flags().VisitAll(func(f *pflag.Flag) { names.WriteString(f.Name + "\n") })
+	generated.File(t, "../../deploy/kubernetes/settings.txt", func(string) string { return names.String() }, *update)
 }
 
 // docs/commands.md has the help of each command, and the exit codes.

@@ -1,4 +1,4 @@
-# docs/deploy.md explains the installation, and how to scale and restart the cluster.
+# docs/kubernetes.md explains the installation, and how to scale and restart the cluster.
 
 # Image with the program as its entrypoint (required), such as registry.example/dynamo:1.
 # deploy/docker/Dockerfile builds one.
@@ -7,8 +7,12 @@ imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # Nodes at the installation, at least 2. They wait for each other and form one cluster. Upgrades keep
-# the number that 'kubectl scale' has set since. 'helm rollback' does not; see docs/deploy.md.
+# the number that 'kubectl scale' has set since. 'helm rollback' does not; see docs/kubernetes.md.
 nodes: 3
+
+# An installation fails if it finds the claims of more pods than 'nodes', because their members would
+# stay dead. Set this to true if that is intended, or if you may not list the claims.
+ignoreExtraClaims: false
 
 # Further settings of 'dynamo serve', with the names of its flags, such as engine or sync.
 settings:
@@ -28,8 +32,20 @@ placement:
   unevenZones: ScheduleAnyway
 
 # Secret with tls.crt, tls.key and ca.crt. All nodes and clients then need a certificate of this
-# authority. The nodes' certificate must be for the names that docs/deploy.md lists. Empty: no TLS.
+# authority. The nodes' certificate must be for the names that docs/kubernetes.md lists. Empty: no TLS.
+# In a running cluster, first set it together with settings.tls-optional.
 tlsSecret: ""
+
+# Secret with users.txt, the file that 'dynamo user' writes. It needs tlsSecret and credentialsSecret,
+# and turns on node-certificates. Empty: no users.
+usersSecret: ""
+
+# Secret with the key 'credentials': NAME:SECRET of a user with all rights. Commands in the pods and
+# 'helm test' act as this user.
+credentialsSecret: ""
+
+# Secret with disk.key, the key file for encrypted disks. Empty: no encryption.
+encryptionSecret: ""
 
 # Numeric user and group of the nodes. The group also owns the volumes. Set both to auto on OpenShift,
 # which assigns its own IDs and rejects others.
@@ -50,7 +66,7 @@ storage:
   className: ""
 
 # OnDelete: you restart one pod after the other, each when 'dynamo status --may-stop' allows it.
-# RollingUpdate: Kubernetes does it. It waits until a restarted pod has refilled an empty disk, but does
+# RollingUpdate: Kubernetes does it. It waits until a restarted pod is ready, but does
 # not ask whether other nodes are down.
 updateStrategy: OnDelete
 

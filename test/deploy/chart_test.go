@@ -45,13 +45,16 @@ type objects struct {
 	services map[string]*corev1.Service
 	budget   *policyv1.PodDisruptionBudget // nil if there is none
 	monitor  *serviceMonitor               // nil if there is none
+	test     corev1.Pod
 	notes    string
 }
 
 // present is a Kubernetes cluster with a StatefulSet of so many pods. 0 means that there is none.
 type present struct {
 	dynamic.NamespaceableResourceInterface
-	pods int64
+	pods   int64
+	env    map[string]string // of the StatefulSet
+	claims []string
 }
 
 func (p present) GetClientFor(string, string) (dynamic.NamespaceableResourceInterface, bool, error) {
@@ -67,11 +70,29 @@ func (p present) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...s
 	if name != "kv" {
 		return nil, errors.New("the chart asks for " + name)
 	}
-	return &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"replicas": p.pods}}}, nil
+	var env []any
+	for name, value := range p.env {
+		env = append(env, map[string]any{"name": name, "value": value})
+	}
+	pod := map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"env": env}}}}
+	return &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"replicas": p.pods, "template": pod}}}, nil
+}
+
+func (p present) List(context.Context, metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	list := new(unstructured.UnstructuredList)
+	for _, name := range p.claims {
+		list.Items = append(list.Items, unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"name": name}}})
+	}
+	return list, nil
 }
 
 // render renders the release "kv" in the namespace "db" with values in YAML.
 func render(t *testing.T, values string, now present) (*objects, error) {
+	t.Helper()
+	return renderRelease(t, "kv", values, now)
+}
+
+func renderRelease(t *testing.T, release, values string, now present) (*objects, error) {
 	t.Helper()
 	chart, err := loader.LoadDir(files + "kubernetes")
 	if err != nil {
@@ -81,7 +102,7 @@ func render(t *testing.T, values string, now present) (*objects, error) {
 	if err := yaml.Unmarshal([]byte(values), &given); err != nil {
 		t.Fatal(err)
 	}
-	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: "kv", Namespace: "db", IsInstall: true}, nil)
+	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: release, Namespace: "db", IsInstall: true}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +136,8 @@ func (o *objects) add(t *testing.T, file, doc string) {
 		return
 	case "apps/v1 StatefulSet":
 		into = &o.set
+	case "v1 Pod":
+		into = &o.test
 	case "v1 ConfigMap":
 		into = &o.config
 	case "v1 Service":
@@ -150,7 +173,7 @@ func (o *objects) environment(t *testing.T) (env []string, expand *strings.Repla
 		switch from := v.ValueFrom; {
 		case from == nil:
 		case from.FieldRef != nil:
-			known := map[string]string{"metadata.name": "kv-1", "metadata.labels['topology.kubernetes.io/zone']": "z1"}
+			known := map[string]string{"metadata.name": "kv-1", "status.podIP": "10.0.0.7", "metadata.labels['topology.kubernetes.io/zone']": "z1"}
 			value = known[from.FieldRef.FieldPath]
 		case from.ConfigMapKeyRef != nil && from.ConfigMapKeyRef.Name == o.config.Name:
 			value = o.config.Data[from.ConfigMapKeyRef.Key]
@@ -181,7 +204,10 @@ const everything = `
 image: registry.example/dynamo:1
 nodes: 5
 settings: {engine: lss, max-hint-bytes: 2147483648, room-low-share: 0.2, read-hedge: false}
-tlsSecret: certificates
+tlsSecret: tls-secret
+usersSecret: users-secret
+credentialsSecret: credentials-secret
+encryptionSecret: encryption-secret
 storage: {className: fast}
 updateStrategy: RollingUpdate
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
@@ -204,6 +230,7 @@ func TestChart(t *testing.T) {
 			o.checkProbes(t)
 			o.checkStorage(t)
 			o.checkSelectors(t)
+			o.checkTest(t)
 			if p := o.set.Spec.PodManagementPolicy; p != appsv1.ParallelPodManagement {
 				t.Errorf("the pods start with the policy %q, so they would wait for each other", p)
 			}
@@ -237,7 +264,7 @@ func (o *objects) checkNetwork(t *testing.T) {
 	}
 	for name, want := range map[string]any{
 		"id": "kv-1", "zone": "z1", "listen": ":7171", "monitor-listen": ":9090", "sentinel-listen": ":26379",
-		"advertise-addr": "kv-1.kv-nodes.db.svc:7171", "expect": float64(*o.set.Spec.Replicas),
+		"advertise-addr": "kv-1.kv-nodes.db.svc:7171", "advertise-ip": "10.0.0.7", "expect": float64(*o.set.Spec.Replicas),
 	} {
 		if s[name] != want {
 			t.Errorf("%s is %v, want %v", name, s[name], want)
@@ -253,8 +280,8 @@ func (o *objects) checkNetwork(t *testing.T) {
 func (o *objects) checkProbes(t *testing.T) {
 	t.Helper()
 	c := o.container()
-	for path, probe := range map[string]*corev1.Probe{"/live": c.LivenessProbe, "/live ": c.StartupProbe, "/health?peers=1": c.ReadinessProbe} {
-		if probe == nil || probe.HTTPGet == nil || strings.TrimSuffix(probe.HTTPGet.Path, "&filled=true") != strings.TrimSpace(path) || probe.HTTPGet.Port.StrVal != "monitor" {
+	for path, probe := range map[string]*corev1.Probe{"/live": c.LivenessProbe, "/live ": c.StartupProbe, "/health?peers=1&filled=true": c.ReadinessProbe} {
+		if probe == nil || probe.HTTPGet == nil || probe.HTTPGet.Path != strings.TrimSpace(path) || probe.HTTPGet.Port.StrVal != "monitor" {
 			t.Errorf("the probe of %s is %+v", path, probe)
 		}
 	}
@@ -284,13 +311,40 @@ func (o *objects) checkStorage(t *testing.T) {
 		}
 		return
 	}
-	for setting, file := range map[string]string{"tls-cert": "/tls.crt", "tls-key": "/tls.key", "tls-ca": "/ca.crt"} {
-		if s[setting] != mounts["tls"]+file {
-			t.Errorf("%s is %v, and the secret is at %s", setting, s[setting], mounts["tls"])
+	for setting, want := range map[string]string{
+		"tls-cert": mounts["tls"] + "/tls.crt", "tls-key": mounts["tls"] + "/tls.key", "tls-ca": mounts["tls"] + "/ca.crt",
+		"users": mounts["users"] + "/users.txt", "encryption-key-file": mounts["encryption"] + "/disk.key",
+	} {
+		if s[setting] != want {
+			t.Errorf("%s is %v, and the file is at %s", setting, s[setting], want)
 		}
 	}
-	if len(volumes) != 1 || volumes[0].Secret.SecretName != "certificates" || *volumes[0].Secret.DefaultMode != 0o440 {
-		t.Errorf("the volumes are %+v", volumes)
+	if env, _ := o.environment(t); !slices.Contains(env, "DYNAMO_CREDENTIALS_FILE="+mounts["credentials"]+"/credentials") {
+		t.Errorf("commands in the pod have no credentials: %q", env)
+	}
+	for _, v := range volumes {
+		if mounts[v.Name] == "" || v.Secret.SecretName != v.Name+"-secret" || *v.Secret.DefaultMode != 0o440 {
+			t.Errorf("the volume %s is %+v, at %q", v.Name, v.Secret, mounts[v.Name])
+		}
+	}
+}
+
+// checkTest checks the pod of 'helm test'.
+func (o *objects) checkTest(t *testing.T) {
+	t.Helper()
+	if o.test.Labels["app.kubernetes.io/name"] == o.set.Spec.Template.Labels["app.kubernetes.io/name"] {
+		t.Error("the Services lead to the test")
+	}
+	var steps []string
+	for _, c := range slices.Concat(o.test.Spec.InitContainers, o.test.Spec.Containers) {
+		steps = append(steps, c.Name)
+		run(t, nil, append(c.Args, "--help")...)
+		if !slices.Contains(c.Env, corev1.EnvVar{Name: "DYNAMO_ADDR", Value: "kv.db.svc:7171"}) || len(c.VolumeMounts) != len(o.test.Spec.Volumes) {
+			t.Errorf("%s has %+v and %+v", c.Name, c.Env, c.VolumeMounts)
+		}
+	}
+	if !slices.Equal(steps, []string{"put", "get", "put-guarded", "get-guarded"}) {
+		t.Errorf("the steps are %q", steps)
 	}
 }
 
@@ -328,24 +382,6 @@ func (o *objects) checkSelectors(t *testing.T) {
 	}
 	if !slices.Equal(scraped, []string{"kv-nodes"}) || o.services["kv-nodes"].Labels[o.monitor.Spec.JobLabel] != "dynamo" {
 		t.Errorf("Prometheus scrapes %v with the label %s", scraped, o.monitor.Spec.JobLabel)
-	}
-}
-
-// A pod that refills is not ready if Kubernetes would otherwise empty the next one.
-func TestReadinessWaitsForRefill(t *testing.T) {
-	for values, want := range map[string]string{
-		"{image: dynamo}":                                "/health?peers=1",
-		"{image: dynamo, settings: null}":                "/health?peers=1",
-		"{image: dynamo, updateStrategy: RollingUpdate}": "/health?peers=1&filled=true",
-		"{image: dynamo, settings: {engine: memory}}":    "/health?peers=1&filled=true",
-	} {
-		o, err := render(t, values, present{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := o.container().ReadinessProbe.HTTPGet.Path; got != want {
-			t.Errorf("%s: the probe asks %s; want %s", values, got, want)
-		}
 	}
 }
 
@@ -429,9 +465,50 @@ func TestChartRefuses(t *testing.T) {
 		"{image: dynamo, settings: {id: n1}}":      "settings.id is set by the chart",
 		"{image: dynamo, settings: {join: [a]}}":   "/settings/join",
 		"{image: dynamo, storage: {gigabytes: 1}}": "gigabytes",
+
+		"{image: dynamo, settings: {engnie: lss}}":                                 "settings.engnie is not a setting",
+		"{image: dynamo, usersSecret: u, credentialsSecret: c}":                    "usersSecret needs tlsSecret",
+		"{image: dynamo, usersSecret: u, tlsSecret: t}":                            "usersSecret needs credentialsSecret",
+		"{image: dynamo, encryptionSecret: e, settings: {encryption-key-file: f}}": "is set by the chart",
 	} {
 		if _, err := render(t, values, present{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", values, err)
+		}
+	}
+}
+
+// Values are refused if they do not fit what the namespace has.
+func TestChartLooksAtTheCluster(t *testing.T) {
+	five := []string{"data-kv-0", "data-kv-1", "data-kv-2", "data-kv-3", "data-kv-4"}
+	secure := map[string]string{"DYNAMO_TLS_CERT": "/tls/tls.crt"}
+	for _, c := range []struct {
+		values  string
+		now     present
+		refusal string
+	}{
+		{"settings: null", present{claims: []string{"data-kv-2", "data-kv-other-7", "data-other-5"}}, ""},
+		{"nodes: 3", present{claims: five}, "data-kv-3, data-kv-4"},
+		{"nodes: 3", present{claims: five[4:]}, "data-kv-4"},
+		{"nodes: 5", present{claims: five}, ""},
+		{"ignoreExtraClaims: true", present{claims: five}, ""},
+		{"nodes: 3", present{pods: 5, claims: five}, ""},
+		{"tlsSecret: t", present{pods: 3}, "settings.tls-optional=true"},
+		{"tlsSecret: t, settings: {tls-optional: true}", present{pods: 3}, ""},
+		{"tlsSecret: t", present{pods: 3, env: secure}, ""},
+		{"nodes: 3", present{pods: 3, env: secure}, "the running nodes require TLS"},
+		{"nodes: 3", present{pods: 3, env: map[string]string{"DYNAMO_TLS_CERT": "", "DYNAMO_TLS_OPTIONAL": "true"}}, ""},
+	} {
+		_, err := render(t, "{image: dynamo, "+c.values+"}", c.now)
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s with %+v: %v", c.values, c.now, err)
+		}
+	}
+}
+
+func TestLongReleaseName(t *testing.T) {
+	for length, isRefused := range map[int]bool{52: false, 53: true} {
+		if _, err := renderRelease(t, strings.Repeat("n", length), "image: dynamo", present{}); (err != nil) != isRefused {
+			t.Errorf("%d characters: %v", length, err)
 		}
 	}
 }
@@ -455,7 +532,11 @@ func TestUpgradeKeepsTheScale(t *testing.T) {
 
 // The program has the commands of the notes.
 func TestNotes(t *testing.T) {
-	o, err := render(t, "image: dynamo", present{})
+	three, err := render(t, "image: dynamo", present{})
+	if err != nil || strings.Contains(three.notes, " leave ") {
+		t.Fatalf("with three nodes, the notes fail or offer to remove one: %v", err)
+	}
+	o, err := render(t, "image: dynamo", present{pods: 4})
 	if err != nil {
 		t.Fatal(err)
 	}

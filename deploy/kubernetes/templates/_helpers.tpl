@@ -25,13 +25,85 @@ what 'kubectl scale' has done.
 {{- end }}
 
 {{/*
-Path of the readiness probe. Rolling updates and evictions wait only for readiness, which also decides whether the Service
-for clients leads to a pod. So the probe waits for a refill only if Kubernetes restarts pods without --may-stop: in a rolling
-update, or in an eviction that empties a node with the engine memory.
+Path of the readiness probe. Evictions and rolling updates wait only for readiness, and the next pod may lose its disk too. So a pod
+is not ready while it refills its disk.
 */}}
 {{- define "dynamo.readiness" -}}
-/health
-{{- if gt (int (include "dynamo.replicas" .)) 1 }}?peers=1
-{{- if or (eq .Values.updateStrategy "RollingUpdate") (eq (toString (.Values.settings | default dict).engine) "memory") }}&filled=true{{ end }}
+/health{{ if gt (int (include "dynamo.replicas" .)) 1 }}?peers=1&filled=true{{ end }}
+{{- end }}
+
+{{/* Fields that the pods of the nodes share with that of 'helm test'. */}}
+{{- define "dynamo.podSettings" -}}
+securityContext:
+  runAsNonRoot: true
+  {{- range $field, $id := dict "runAsUser" .Values.user "runAsGroup" .Values.group "fsGroup" .Values.group }}
+  {{- if ne (toString $id) "auto" }}
+  {{- /* After 'helm upgrade --reuse-values' the value may be missing. */}}
+  {{ $field }}: {{ kindIs "invalid" $id | ternary 65532 $id | int64 }}
+  {{- end }}
+  {{- end }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The same for their containers. */}}
+{{- define "dynamo.containerSettings" -}}
+image: {{ required "image is empty; build one with deploy/docker/Dockerfile, push it to your registry, and set image to its name" .Values.image }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{/* Variables with which commands connect to the nodes. A node takes its certificate from them too. */}}
+{{- define "dynamo.clientVariables" -}}
+{{- if .Values.tlsSecret }}
+- name: DYNAMO_TLS_CERT
+  value: /tls/tls.crt
+- name: DYNAMO_TLS_KEY
+  value: /tls/tls.key
+- name: DYNAMO_TLS_CA
+  value: /tls/ca.crt
+{{- end }}
+{{- if .Values.credentialsSecret }}
+- name: DYNAMO_CREDENTIALS_FILE
+  value: /credentials/credentials
+{{- end }}
+{{- end }}
+
+{{/* Volumes and mounts for a map from folders to the names of secrets, which may be empty. */}}
+{{- define "dynamo.secretVolumes" -}}
+{{- range $folder, $secret := . }}
+{{- if $secret }}
+- name: {{ $folder }}
+  secret:
+    secretName: {{ $secret | quote }}
+    defaultMode: 0440
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "dynamo.secretMounts" -}}
+{{- range $folder, $secret := . }}
+{{- if $secret }}
+- name: {{ $folder }}
+  mountPath: /{{ $folder }}
+  readOnly: true
+{{- end }}
 {{- end }}
 {{- end }}

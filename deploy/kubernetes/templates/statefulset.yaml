@@ -1,9 +1,5 @@
-{{- $fixed := list "id" "listen" "advertise-addr" "join" "expect" "data" "monitor-listen" "sentinel-listen" "zone" "tls-cert" "tls-key" "tls-ca" "config" "print-config" }}
-{{- range $name, $_ := .Values.settings }}
-{{- if has $name $fixed }}
-{{- fail (printf "settings.%s is set by the chart; remove it from settings" $name) }}
-{{- end }}
-{{- end }}
+{{- include "dynamo.check" . }}
+{{- $secrets := dict "tls" .Values.tlsSecret "users" .Values.usersSecret "encryption" .Values.encryptionSecret "credentials" .Values.credentialsSecret }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -36,29 +32,7 @@ spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      securityContext:
-        runAsNonRoot: true
-        {{- range $field, $id := dict "runAsUser" .Values.user "runAsGroup" .Values.group "fsGroup" .Values.group }}
-        {{- if ne (toString $id) "auto" }}
-        {{- /* After 'helm upgrade --reuse-values' the value may be missing. */}}
-        {{ $field }}: {{ kindIs "invalid" $id | ternary 65532 $id | int64 }}
-        {{- end }}
-        {{- end }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "dynamo.podSettings" . | nindent 6 }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
@@ -85,8 +59,6 @@ spec:
         {{- end }}
       containers:
         - name: dynamo
-          image: {{ required "image is empty; build one with deploy/docker/Dockerfile, push it to your registry, and set image to its name" .Values.image }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
           args:
             - serve
             - --id=$(POD_NAME)
@@ -102,6 +74,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            # Other nodes try this address first, because DNS caches keep that of the previous pod.
+            - name: DYNAMO_ADVERTISE_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             - name: EXPECT
               valueFrom:
                 configMapKeyRef:
@@ -116,13 +93,18 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['{{ . }}']
             {{- end }}
-            {{- if .Values.tlsSecret }}
-            - name: DYNAMO_TLS_CERT
-              value: /tls/tls.crt
-            - name: DYNAMO_TLS_KEY
-              value: /tls/tls.key
-            - name: DYNAMO_TLS_CA
-              value: /tls/ca.crt
+            {{- include "dynamo.clientVariables" . | nindent 12 }}
+            {{- if .Values.usersSecret }}
+            - name: DYNAMO_USERS
+              value: /users/users.txt
+            {{- if not (hasKey (.Values.settings | default dict) "node-certificates") }}
+            - name: DYNAMO_NODE_CERTIFICATES
+              value: "true"
+            {{- end }}
+            {{- end }}
+            {{- if .Values.encryptionSecret }}
+            - name: DYNAMO_ENCRYPTION_KEY_FILE
+              value: /encryption/disk.key
             {{- end }}
             {{- range $name, $value := .Values.settings }}
             - name: DYNAMO_{{ $name | upper | replace "-" "_" }}
@@ -161,26 +143,13 @@ spec:
             failureThreshold: 2
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+          {{- include "dynamo.containerSettings" . | nindent 10 }}
           volumeMounts:
             - name: data
               mountPath: /data
-            {{- if .Values.tlsSecret }}
-            - name: tls
-              mountPath: /tls
-              readOnly: true
-            {{- end }}
-      {{- if .Values.tlsSecret }}
+            {{- include "dynamo.secretMounts" $secrets | nindent 12 }}
       volumes:
-        - name: tls
-          secret:
-            secretName: {{ .Values.tlsSecret }}
-            defaultMode: 0440
-      {{- end }}
+        {{- include "dynamo.secretVolumes" $secrets | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
