@@ -152,6 +152,12 @@ install-test: ## test go install and go get with an empty module cache
 deploy-check: build ## test the files for Kubernetes, systemd and Docker, with the modules of Helm
 	@cd test/deploy && $(GO) test -count=1 ./...
 
+.PHONY: pods-check
+pods-check: build ## test the Helm chart on the cluster in KUBECONFIG: make pods-check CONTEXT=name IMAGE=registry.example/dynamo:1; CHART=… tests another chart, and FROM_CHART=… with FROM_IMAGE=… begins with an older one
+	@test -n '$(CONTEXT)' -a -n '$(IMAGE)' || { echo 'Name the Kubernetes context and an image of this commit: make pods-check CONTEXT=… IMAGE=…' >&2; exit 2; }
+	@$(GO) test -tags pods -count=1 -v -timeout 60m ./test/pods -pods.context='$(CONTEXT)' -pods.image='$(IMAGE)' \
+		-pods.chart='$(abspath $(or $(CHART),deploy/kubernetes))' -pods.from-chart='$(abspath $(FROM_CHART))' -pods.from-image='$(FROM_IMAGE)'
+
 WITH_REDIS_CLIENTS = ./check-packages && clients=$$(./install) && server=$$(./install-server) && rust=$$(./install-rust) && \
 	REDIS_CLIENTS=$$clients REDIS_SERVER=$$server REDIS_RS=$$rust
 
@@ -185,7 +191,7 @@ cache-check: build ## overfill a limited database on small disks, and compare it
 
 .PHONY: full-check
 full-check: build ## fill the nodes of each engine, and free their space again: make full-check BENCH=bolt
-	@cd test/redis && $(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -parallel 5 -timeout 60m -run '^TestFullNodes$$/$(BENCH)' -cache.check
+	@cd test/redis && $(GO) test -exec 'unshare --map-root-user --mount' -count=1 -v -parallel 3 -timeout 60m -run '^TestFullNodes$$/$(BENCH)' -cache.check
 
 .PHONY: openapi-check
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1

@@ -367,7 +367,7 @@ func (o *pods) check(deleted int, value string) {
 	})
 }
 
-// TestTier3Pods does what docs/deploy.md describes for Kubernetes: the installation, scaling up and
+// TestTier3Pods does what docs/kubernetes.md describes: the installation, scaling up and
 // down, and a rolling restart. Clients work meanwhile, and no request fails.
 func TestTier3Pods(t *testing.T) {
 	o := newPods(t)
