@@ -28,10 +28,6 @@ const (
 	// of the full one, so that an operator has time to react.
 	minLowShare = 2
 
-	// growthShare is the free space of the file system down to which all of Measurement.Reusable counts: 1/4 of the full threshold.
-	// That is less than deletes leave.
-	growthShare = 4
-
 	// maxUntouched limits the free space that Allowance leaves to the engine. It is half of
 	// the default full threshold.
 	maxUntouched = 1 << 30
@@ -103,10 +99,10 @@ func (g *Gauge) usableGaps(m Measurement, full uint64) uint64 {
 	hasGrown := m.Left < g.fileSystemLeft
 	g.fileSystemLeft = m.Left
 	switch {
-	case m.Left > full/growthShare:
+	case m.Left > full:
 		g.fragments = 0
-	case hasGrown:
-		// The writes fit into none of the gaps, and the file soon cannot grow any more. Only the gaps of later deletes count.
+	case hasGrown && g.state != Full:
+		// New data fits into none of the gaps, and takes the reserve instead. Only the gaps of later deletes count.
 		g.fragments = m.Reusable
 	}
 	g.fragments = min(g.fragments, m.Reusable)

@@ -106,7 +106,7 @@ func TestReusableSpaceCountsUnlessTheFileGrowsAnyway(t *testing.T) {
 	if g.Measure(Measurement{Left: 25, Reusable: 500, Total: 1000}); g.State() != Full || g.Allowance() != 0 {
 		t.Errorf("with a full file system the state is %v, and the allowance %d", g.State(), g.Allowance())
 	}
-	if g.Measure(Measurement{Left: 25, Reusable: 900, Total: 1000}); g.State() != Plenty || g.Last().Left != 425 {
+	if g.Measure(Measurement{Left: 24, Reusable: 900, Total: 1000}); g.State() != Plenty || g.Last().Left != 424 {
 		t.Errorf("after deletes the state is %v, with %d bytes", g.State(), g.Last().Left)
 	}
 }

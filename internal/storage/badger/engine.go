@@ -106,7 +106,7 @@ type library struct {
 	marks      *synced.Writer
 	collector  *collector
 	tombstones atomic.Int64 // tombstones after the last sweep, and all that were written since
-	freed      atomic.Int64 // bytes that writes have freed since the start or the latest reclaim
+	freed      atomic.Int64 // bytes that writes may have freed since the start or the latest reclaim
 
 	applyMu sync.Mutex // held during transactions; guards logs
 	logs    logNames   // the newest logs that exist durably
@@ -227,7 +227,7 @@ func (l *library) commit(batches [][]core.Write) error {
 			if w.Delete {
 				l.tombstones.Add(1)
 			}
-			l.freed.Add(int64(max(0, w.Frees-len(w.Value))))
+			l.freed.Add(int64(w.Frees + len(w.Value))) // most values that a full node writes replace one
 		}
 	}
 	if err := txn.CommitAt(ts, nil); err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// A disk that is low on space is compacted when deletes have freed 1/reclaimShare of the store, and at least minReclaimBytes.
+	// A disk that is low on space is compacted when writes may have freed 1/reclaimShare of the store, and at least minReclaimBytes.
 	// The compaction rewrites all tables.
 	reclaimShare    = 16
 	minReclaimBytes = 4 << 20

@@ -15,11 +15,11 @@ func TestLowDiskGetsDeletedSpaceBackWithoutFurtherWrites(t *testing.T) {
 	for key := range keys {
 		mustCommit(t, e, core.Write{Key: []byte{0, byte(key)}, Value: make([]byte, valueBytes)})
 	}
-	before := e.Stats().DiskBytes
 	c := collector{library: e.library, admit: o.Background, lowOnSpace: func() bool { return true }}
-	if c.mustReclaim() {
-		t.Error("the tables are compacted although nothing was deleted")
+	if err := c.reclaim(); err != nil || c.mustReclaim() {
+		t.Errorf("the tables are compacted again although nothing has changed: %v", err)
 	}
+	before := e.Stats().DiskBytes
 	for key := range keys {
 		mustCommit(t, e, core.Write{Key: []byte{0, byte(key)}, Delete: true, Frees: valueBytes})
 	}
