@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // maxListReads limits the keys that one page reads one by one. These reads pass no limiter, and each can take a whole round.
@@ -159,6 +160,11 @@ func (l *listing) highestAge(s core.AcceptedState) (age time.Duration) {
 
 // read adds an item, and starts to read its value.
 func (l *listing) read(now core.Now, key core.GuardedKey, out *core.Out) {
+	if l.request.Guarded.ForDelete {
+		// The delete decides the key too. A read may need space for the value, which full disks get only from the deletes.
+		l.items = append(l.items, core.GuardedItem{Key: key, Value: core.GuardedValue{Type: types.Value}})
+		return
+	}
 	i := len(l.items)
 	try := l.id
 	l.items = append(l.items, core.GuardedItem{Key: key})

@@ -227,13 +227,13 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 
 // cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
 func (r *rounds) cleans(own *vote) bool {
-	mayChange := r.m.mayChange(&own.record) || r.m.space.HasSpace() && valueIn(own.state).Exists()
-	if r.needsFullDisk && mayChange { // the full disk has missed a lock, which its holder may want to renew
+	stored := headOf(own.state).value
+	if r.needsFullDisk && stored.Exists() && (r.m.space.HasSpace() || r.m.mayChange(&own.record)) { // the full disk has missed a lock, which its holder may want to renew
 		return true
 	}
 	hasRecord := r.exists || own.promised != 0
 	return slices.ContainsFunc(r.waiting, func(p *proposal) bool {
-		addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists())
+		addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists() || stored.Exists() && p.loses(&stored))
 		return p.isBackground() || p.Step.CleansUp() || addsNothing
 	})
 }

@@ -39,8 +39,8 @@ func (m *Machine) fullDiskPromises(q *core.Prepare, own *record) bool {
 
 // mayChange reports whether a full disk has the space to change a record's value without deleting it.
 func (m *Machine) mayChange(own *record) bool {
-	// Without this test, clients that change the TTLs of large values would use up the space that is needed to delete them.
-	mayBeLock := len(own.state) <= lockBytes
+	// Without this test, clients that give many keys a TTL would use up the space that is needed to delete them.
+	mayBeLock := len(own.state) <= lockBytes && own.hasDueEntry()
 	return valueIn(own.state).Exists() && (m.space.KeepsHeadroom() || mayBeLock || m.space.CanSpare(len(own.state)))
 }
 
@@ -149,9 +149,11 @@ func (r *rounds) lacksSpaceFor(p *proposal) bool {
 	if p.Write == nil || r.hasSpace() {
 		return false
 	}
-	loses := p.isPlainWrite() && !p.Write.Holds(&r.next.value)
-	return !loses && p.needsSpace(valueIn(r.found.State))
+	return !p.loses(&r.next.value) && p.needsSpace(valueIn(r.found.State))
 }
+
+// loses reports whether the proposal is a write whose condition does not hold for a value. It then only reads.
+func (p *proposal) loses(v *core.GuardedValue) bool { return p.isPlainWrite() && !p.Write.Holds(v) }
 
 // refuseForSpace ends the proposals that fail because each majority has a full disk. The others get one more try: they may only
 // have shared the round with a write, or need the reserve.
@@ -162,7 +164,7 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 	r.running = nil
 	r.waiting = nil
 	for _, p := range proposals {
-		if p.isBackground() || p.lastTry || p.needsSpace(stored) {
+		if p.isBackground() || p.lastTry || p.needsSpace(stored) && !p.loses(stored) {
 			r.m.answer(now, p, core.Proposed{Code: core.CodeStorageFull}, out)
 			continue
 		}

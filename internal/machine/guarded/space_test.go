@@ -202,3 +202,18 @@ func TestChangesLeaveTheReserveForDeletes(t *testing.T) {
 		t.Errorf("the change ends with %v, and the delete with %v", change.Code, remove.Code)
 	}
 }
+
+// The full disk has no space for a value that it has missed, and gets some only when the flush deletes keys.
+func TestFlushListsKeysThatCannotBeRead(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("ac", value("x"))
+	c.nodes["b"].full, c.nodes["b"].reserveUsed = true, true
+	c.judge("a", "c", core.Dead)
+	if got := c.listed("ab"); got != core.CodeStorageFull.String() {
+		t.Fatalf("a list ends with %q", got)
+	}
+	r := c.submit("a", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{ForDelete: true}, List: &core.ListOptions{}})
+	if c.run("ab", time.Second); !r.won() || len(r.GuardedPage.Items) != 1 {
+		t.Errorf("the list of a flush ends with %v and %+v", r.Code, r.GuardedPage)
+	}
+}

@@ -179,6 +179,9 @@ type Guarded struct {
 	Until time.Duration
 	// Peeks says that an OpGuardedGet does not count as a use of its key, so it does not keep a cache from evicting the key.
 	Peeks bool
+	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result. So the list reads no key whose state is open,
+	// but includes it, with a meaningless value.
+	ForDelete bool
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After GuardedKey

@@ -150,7 +150,7 @@ type flushPass struct{ hasDeleted, lacksSpace atomic.Bool }
 
 // flushOnce deletes the keys page by page. It skips those that lack the space for a tombstone, because later ones may free some.
 func (c *call) flushOnce(ctx context.Context, backend rules.Backend, pass *flushPass) error {
-	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout}
+	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout, ForDelete: true}
 	for {
 		var page rules.KeysPage
 		listed, err := c.retryForFlush(pass, func() (r core.Result, err error) {
@@ -207,8 +207,9 @@ func (c *call) retryForFlush(pass *flushPass, request func() (core.Result, error
 		case err != nil || r.Code == core.CodeOK:
 			return err == nil, err
 		case r.Code == core.CodeStorageFull:
+			// Each full owner promises only a few deletes a second. In a flood of them, no majority would promise the same one.
 			pass.lacksSpace.Store(true)
-			return false, nil
+			return false, c.pauseFlush(flushPause)
 		case try == flushTries || r.Code == core.CodeStopped:
 			return false, r.Code.Info().Err
 		}

@@ -70,9 +70,11 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
 		page("small", false, core.Result{Code: core.CodeStorageFull})
-		page("large", true, deleted)
 		b.wantWaiting(0)
 		time.Sleep(flushPause) // in the bubble
+		page("large", true, deleted)
+		b.wantWaiting(0)
+		time.Sleep(flushPause)
 		page("small", true, deleted)
 		b.wantReply("+OK")
 	})

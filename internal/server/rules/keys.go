@@ -57,6 +57,8 @@ type KeysQuery struct {
 	// Private keeps unlisted keys out of the cursor, because the client may not see them. Then a page can
 	// take up to its timeout.
 	Private bool
+	// ForDelete is as in core.Guarded.
+	ForDelete bool
 }
 
 // Op returns the operation of the query's requests.
@@ -367,7 +369,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 
 // readGuarded is readOrdinary for guarded keys.
 func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
-	q.Guarded = &core.Guarded{Database: w.query.Database}
+	q.Guarded = &core.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
 	if !s.after.IsZero() {
 		q.Guarded.After = core.NewGuardedKey(s.database, s.after)
 	}
