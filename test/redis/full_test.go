@@ -37,8 +37,11 @@ func TestFullNodes(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
 			settings := []string{"--engine", engine}
-			if engine == "memory" {
+			switch engine {
+			case "memory":
 				settings = append(settings, "--max-memory-bytes", "24MiB")
+			case "badger": // it gets the threshold of a disk with 3.2 GiB, the smallest one that the manual allows, and fills sooner
+				settings = append(settings, "--room-full-bytes", "800MiB", "--room-full-share", "0.6", "--room-low-share", "0.7")
 			}
 			c := &fullCluster{t: t, nodes: startOnSmallDisks(t, diskBytes, settings...), keys: map[int][]string{}}
 			c.running = c.nodes
@@ -50,7 +53,9 @@ func TestFullNodes(t *testing.T) {
 			c.do("flush and delete", c.flushAndDelete)
 			c.do("await the node's vote", func() { c.awaitVote(c.nodes[1]) })
 			c.do("write again", c.awaitWrites)
-			c.do("remove the tombstones", c.awaitPlenty) // they would stay while a node is down
+			if engine == "memory" { // they fill it, and would stay while a node is down
+				c.do("remove the tombstones", c.awaitPlenty)
+			}
 
 			c.do("fill with large values", func() { c.fill(false, guardedDatabase, ordinaryDatabase) })
 			c.do("kill a node", c.killLast)

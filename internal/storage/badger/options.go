@@ -44,8 +44,9 @@ const (
 	// covers what badger may write through its mapped files before the next
 	// transaction.
 	minFree = 2 * memTableBytes
-	// diskNeed is minFree and the space for one rewritten file of the value log.
-	diskNeed = minFree + valueLogBytes
+	// diskNeed is minFree and the space for two files of the value log: a rewritten one, and the newest one, whose garbage
+	// cannot be collected before it is full.
+	diskNeed = minFree + 2*valueLogBytes
 )
 
 // Options configure an engine. It always uses the file system of the operating system.
