@@ -82,6 +82,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"Seeds", func(c *dynamo.Config) { c.Seeds = []string{"host:http"} }, []string{`"host:http"`, "between 1 and 65535"}},
 		{"Seeds", func(c *dynamo.Config) { c.Seeds = []string{"0.0.0.0:1"} }, []string{`"0.0.0.0:1"`, "at which other nodes reach"}},
 		{"Seeds", func(c *dynamo.Config) { c.Seeds = make([]string, 257) }, []string{"257", "at most 256"}},
+		{"AdvertiseIP", func(c *dynamo.Config) { c.AdvertiseIP = "10.0.0.1:7171" }, []string{`"10.0.0.1:7171"`, "without a port"}},
 		{"AdvertiseAddr", func(c *dynamo.Config) { c.AdvertiseAddr = "[::]:7171" }, []string{`"[::]:7171"`, "at which other nodes reach"}},
 		{"AdvertiseAddr", func(c *dynamo.Config) { c.AdvertiseAddr = strings.Repeat("h", 254) + ":7171" }, []string{"254 bytes", "at most 253"}},
 		{"Expect", func(c *dynamo.Config) { c.Expect = 1 }, []string{"Expect is 1", "between 2 and 1024"}},

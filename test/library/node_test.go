@@ -683,3 +683,15 @@ func TestVirtualReportQuorumOfFailure(t *testing.T) {
 		}
 	})
 }
+
+// The advertised host stands for a name with an outdated DNS entry: no node listens there.
+func TestNodesMeetAtTheirAnnouncedIP(t *testing.T) {
+	c := memoryConfig(2)
+	c.AdvertiseAddr, c.AdvertiseIP = "127.0.0.2:0", "127.0.0.1"
+	first := startNode(t, "n1", c)
+	_, port, _ := strings.Cut(first.Addr(), ":")
+	c.Seeds = []string{"127.0.0.1:" + port}
+	second := startNode(t, "n2", c)
+	waitReady(t, second)
+	put(t, second, "k", "v", nil)
+}
