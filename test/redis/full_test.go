@@ -33,17 +33,24 @@ const (
 
 // TestFullNodes fills three nodes of each engine until they refuse writes, and frees the space in several ways.
 func TestFullNodes(t *testing.T) {
-	for engine, diskBytes := range map[string]int{"memory": 0, "pebble": smallDiskBytes, "lss": smallDiskBytes, "bolt": smallDiskBytes, "badger": 1536 << 20} {
+	// The smallest disk that the manual allows is full when a quarter is left. Two engines get that threshold on a disk that fills sooner.
+	fullAt := func(size string) []string {
+		return []string{"--room-full-bytes", size, "--room-full-share", "0.6", "--room-low-share", "0.7"}
+	}
+	for engine, setup := range map[string]struct {
+		diskBytes int
+		settings  []string
+	}{
+		"memory": {0, []string{"--max-memory-bytes", "24MiB"}},
+		"pebble": {640 << 20, fullAt("320MiB")},
+		"lss":    {480 << 20, nil},
+		"bolt":   {320 << 20, nil},
+		"badger": {1536 << 20, fullAt("800MiB")},
+	} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			settings := []string{"--engine", engine}
-			switch engine {
-			case "memory":
-				settings = append(settings, "--max-memory-bytes", "24MiB")
-			case "badger": // it gets the threshold of a disk with 3.2 GiB, the smallest one that the manual allows, and fills sooner
-				settings = append(settings, "--room-full-bytes", "800MiB", "--room-full-share", "0.6", "--room-low-share", "0.7")
-			}
-			c := &fullCluster{t: t, nodes: startOnSmallDisks(t, diskBytes, settings...), keys: map[int][]string{}}
+			nodes := startOnSmallDisks(t, setup.diskBytes, append(setup.settings, "--engine", engine)...)
+			c := &fullCluster{t: t, nodes: nodes, keys: map[int][]string{}}
 			c.running = c.nodes
 
 			c.do("fill with tiny values", func() { c.fill(true, guardedDatabase, guardedDatabase, guardedDatabase, ordinaryDatabase) })

@@ -135,7 +135,12 @@ func (e *Engine) closeUnused() []*segment {
 // enough. The manifest must not list the segment any more.
 func (e *Engine) recycle(id uint32, fileBytes int64) {
 	e.remove(hintName(id))
-	if len(e.files.free) < maxFree && fileBytes <= 2*int64(e.o.SegmentBytes) {
+	if e.merger.lowOnSpace.Load() { // the node cannot see the space in these files, and would stay full
+		for _, name := range e.files.free {
+			e.remove(name)
+		}
+		e.files.free = nil
+	} else if len(e.files.free) < maxFree && fileBytes <= 2*int64(e.o.SegmentBytes) {
 		if err := e.folder.fs.Rename(e.folder.join(segmentName(id)), e.folder.join(freeName(id))); err == nil {
 			e.files.free = append(e.files.free, freeName(id))
 		}

@@ -16,8 +16,8 @@ const (
 	DefaultSegmentBytes = 32 << 20
 
 	// diskNeed is the disk space for the next segment, which is filled with zeros in
-	// advance, and for the segment into which merging copies live records.
-	diskNeed = 2 * DefaultSegmentBytes
+	// advance, for the segment into which merging copies live records, and for garbage that is not worth a merge yet.
+	diskNeed = 3 * DefaultSegmentBytes
 
 	// maxFree is how many segment files are kept for reuse.
 	maxFree = 3
