@@ -3,7 +3,6 @@
 package pods
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
@@ -93,13 +92,13 @@ func (c *client) write(keys, valueBytes int) (string, error) {
 	return output, err
 }
 
-// keepWriting writes until ctx ends.
-func (c *client) keepWriting(ctx context.Context) {
+// keepWriting writes until stop is closed.
+func (c *client) keepWriting(stop <-chan struct{}) {
 	pace := time.NewTicker(time.Second)
 	defer pace.Stop()
 	for {
 		select {
-		case <-ctx.Done():
+		case <-stop:
 			return
 		case <-pace.C:
 			_, _ = c.write(20, 100) // a write may fail while pods stop; then it is not acknowledged

@@ -4,7 +4,6 @@ package pods
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"fmt"
 	"os"
@@ -34,11 +33,11 @@ func TestChartOnPods(t *testing.T) {
 	c.awaitNodes(3)
 	c.await("the first keys are written", func() (string, error) { return client.write(baseKeys, valueBytes) })
 
-	ctx, stop := context.WithCancel(t.Context())
+	stop := make(chan struct{})
 	var writing sync.WaitGroup
-	writing.Go(func() { client.keepWriting(ctx) })
+	writing.Go(func() { client.keepWriting(stop) })
 	defer writing.Wait()
-	defer stop()
+	defer close(stop)
 	for _, step := range []struct {
 		name string
 		run  func()

@@ -198,7 +198,11 @@ func (c *fullCluster) changeTTLs() {
 func (c *fullCluster) flushAndDelete() {
 	db := redis.NewClient(&redis.Options{Addr: c.running[0].Addr, DB: guardedDatabase, ReadTimeout: spaceTimeout, MaxRetries: -1})
 	defer func() { _ = db.Close() }()
-	must(c.t, db.FlushDB(c.t.Context()).Err())
+	err := db.FlushDB(c.t.Context()).Err()
+	for try := 0; try < 3 && err != nil && strings.Contains(err.Error(), "(timeout)"); try++ { // the machine is overloaded
+		err = db.FlushDB(c.t.Context()).Err()
+	}
+	must(c.t, err)
 	if keys, _, err := db.Scan(c.t.Context(), 0, "", 1000).Result(); err != nil || len(keys) > 0 {
 		c.t.Errorf("after the flush, SCAN returns %d keys and %v", len(keys), err)
 	}

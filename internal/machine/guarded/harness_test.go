@@ -54,9 +54,10 @@ func (n *node) Reserve(_ core.GuardedKey, _ int, needed func() bool) bool { retu
 func (n *node) HasSpace() bool                                            { return !n.full }
 func (n *node) IsFull() bool                                              { return n.full }
 func (n *node) FitsReserve(bytes int) bool                                { return bytes <= 0 || !n.reserveUsed }
-func (n *node) CanSpare(bytes int) bool                                   { return bytes <= 0 || !n.reserveUsed && !n.onlyForDeletes }
 func (n *node) MayRewrite(int, bool) bool                                 { return !n.rewritesUsed }
 func (n *node) KeepsHeadroom() bool                                       { return n.keepsHeadroom }
+
+func (n *node) CanSpare(bytes int) bool { return bytes <= 0 || !n.reserveUsed && !n.onlyForDeletes }
 
 func newCluster(t *testing.T, owners string) *cluster {
 	t.Helper()

@@ -123,7 +123,8 @@ func (f *filler) fill() fillStep {
 			k.deleted = r.Outcome == core.NotWritten
 			if r.Code == core.CodeOK {
 				refusals = 0
-			} else if r.Code == core.CodeStorageFull {
+			}
+			if r.Code == core.CodeStorageFull {
 				if refusals++; refusals == fillRefusals {
 					f.checkStatus(began)
 				}
