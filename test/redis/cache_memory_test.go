@@ -26,7 +26,7 @@ func TestCacheInMemory(t *testing.T) {
 		t.Skip("run make cache-check")
 	}
 	var estimate struct {
-		Uses, Provide struct {
+		Provide struct {
 			Memory uint64 `json:"memory_bytes"`
 		}
 	}
@@ -63,8 +63,8 @@ func TestCacheInMemory(t *testing.T) {
 	}
 	for _, n := range nodes {
 		peak := peakMemory(t, n)
-		t.Logf("%s has used %d MiB; dynamo size states %d MiB", n.ID, peak>>20, estimate.Uses.Memory>>20)
-		if peak > estimate.Uses.Memory {
+		t.Logf("%s has used %d MiB; dynamo size states %d MiB", n.ID, peak>>20, estimate.Provide.Memory>>20)
+		if peak > estimate.Provide.Memory {
 			t.Errorf("%s has exceeded the estimate", n.ID)
 		}
 	}
