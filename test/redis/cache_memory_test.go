@@ -48,7 +48,8 @@ func TestCacheInMemory(t *testing.T) {
 		c := connectOnce(t, nodes[i%len(nodes)].Addr, cacheDatabase)
 		clients.Go(func() {
 			for ctx.Err() == nil && !t.Failed() {
-				if err := c.Set(t.Context(), fmt.Sprintf("%0*d", keyBytes, written.Add(1)), randomText(valueBytes), 0).Err(); err != nil {
+				key := fmt.Sprintf("%0*d", keyBytes, written.Add(1))
+				if err := c.Set(context.WithoutCancel(ctx), key, randomText(valueBytes), 0).Err(); err != nil {
 					t.Error(err)
 				}
 			}
