@@ -118,6 +118,7 @@ func (jn *Joiner) sendToSeed(now core.Now, seed int, cluster uint64, out *core.O
 func (jn *Joiner) joinerState() core.GossipState {
 	rec := roster.PersistentPart(jn.roster.Self)
 	rec.State = core.Joining
+	rec.IP = jn.roster.Self.IP // the answer must not wait for DNS
 	state := core.GossipState{Members: []core.Member{rec}}
 	jn.addCandidates(&state)
 	return state
