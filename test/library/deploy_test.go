@@ -190,7 +190,9 @@ func TestAlerts(t *testing.T) {
 	if err := yaml.Unmarshal(raw, &file); err != nil {
 		t.Fatal(err)
 	}
-	shown := shownBy(gather(t, startCluster(t, 2, memoryConfig(2))[0]))
+	c := memoryConfig(2)
+	c.CacheLimit = "2=1GiB" // otherwise there are no metrics of caches
+	shown := shownBy(gather(t, startCluster(t, 2, c)[0]))
 	var alerts []string
 	for _, g := range file.Groups {
 		for _, r := range g.Rules {

@@ -118,7 +118,7 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// The limits in RoomConfig decide the state of a disk of 1 GiB with 300 MiB of free space.
+// The limits in RoomConfig decide the state of a disk of 1 GiB with 400 MiB of free space.
 func TestVirtualSpaceLimits(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*dynamo.RoomConfig)
@@ -138,7 +138,7 @@ func TestVirtualSpaceLimits(t *testing.T) {
 				test.change(&c.Room)
 			}
 			inLab(t, 1, 1, change, func(t *testing.T, l *lab) {
-				l.hosts[0].left.Store(300)
+				l.hosts[0].left.Store(400)
 				l.restart(0)
 				got := l.hosts[0].node.Status().Room
 				if test.state == "" {
@@ -147,7 +147,7 @@ func TestVirtualSpaceLimits(t *testing.T) {
 					}
 					return
 				}
-				if got.State != test.state || got.Free != 300<<20 || got.Total != 1<<30 || got.FullAt == 0 {
+				if got.State != test.state || got.Free != 400<<20 || got.Total != 1<<30 || got.FullAt == 0 {
 					t.Errorf("the space is %+v, want %s", got, test.state)
 				}
 			})

@@ -80,6 +80,9 @@ func flags(path string, lines []string) (out []string) {
 			line += " = " + value[1]
 		}
 		out = append(out, line)
+		if f[2] == "size" { // it also takes each integer
+			out = append(out, strings.Replace(line, name+" size", name+" int", 1))
+		}
 		for _, v := range variable.FindAllString(usage, -1) {
 			out = append(out, name+" from "+v)
 		}
