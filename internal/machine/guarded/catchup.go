@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -115,11 +114,7 @@ func (c *catchUp) findPartition() bool {
 
 // reachesSources reports whether enough owners of a partition may answer that they have all decided values between them.
 func (m *Machine) reachesSources(p ring.Partition) bool {
-	group := m.view.Guard.Live[0]
-	return group.Sources(p) <= countFunc(group.Owners(p), func(d decision.Disk) bool {
-		_, ok := m.reach(d.Node)
-		return ok && m.hasDisk(d)
-	})
+	return m.reachedOwners(p) >= m.view.Guard.Live[0].Sources(p)
 }
 
 // isIdle reports whether the next page must wait for something else than time. While owners change, the new ones copy instead.

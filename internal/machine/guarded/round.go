@@ -228,8 +228,12 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 // cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
 func (r *rounds) cleans(own *vote) bool {
 	stored := headOf(own.state).value
-	if r.needsFullDisk && stored.Exists() && (r.m.space.HasSpace() || r.m.mayChange(&own.record)) { // the full disk has missed a lock, which its holder may want to renew
-		return true
+	if r.needsFullDisk && stored.Exists() {
+		// The full disk may have missed a lock, which its holder wants to renew. But a full proposer asks for no change that it
+		// would refuse itself.
+		if r.m.space.HasSpace() || r.m.mayChange(&own.record) {
+			return true
+		}
 	}
 	hasRecord := r.exists || own.promised != 0
 	return slices.ContainsFunc(r.waiting, func(p *proposal) bool {

@@ -215,9 +215,14 @@ func (s *sweep) handleRecord(now core.Now, key core.GuardedKey, r *record, out *
 
 // reachesAllOwners reports whether a record of a partition can be erased.
 func (m *Machine) reachesAllOwners(p ring.Partition) bool {
-	return !slices.ContainsFunc(m.view.Guard.Live[0].Owners(p), func(d decision.Disk) bool {
+	return m.reachedOwners(p) == len(m.view.Guard.Live[0].Owners(p))
+}
+
+// reachedOwners returns how many owners of a partition may answer, and still have the disk that the guard names.
+func (m *Machine) reachedOwners(p ring.Partition) int {
+	return countFunc(m.view.Guard.Live[0].Owners(p), func(d decision.Disk) bool {
 		_, ok := m.reach(d.Node)
-		return !ok || !m.hasDisk(d)
+		return ok && m.hasDisk(d)
 	})
 }
 
