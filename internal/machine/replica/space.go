@@ -72,11 +72,11 @@ func (r *Replica) CanSpare(bytes int) bool {
 // MayRewrite reports whether a full node may replace a record by one of the same size. On a disk, the old record takes space until the
 // engine compacts it. promised says that the node has just done so for a promise, and the change follows.
 func (r *Replica) MayRewrite(bytes int, promised bool) bool {
-	// The last record may exceed the limit. Otherwise a larger value could never be deleted, because that takes a promise.
 	s, limit := &r.space, uint64(rewriteBytes)
 	if promised { // a key cannot be read until a round has ended its promise
 		limit += rewriteBytes + uint64(bytes)
 	}
+	// The record itself may exceed the limit. Otherwise a large value could never be deleted, because a delete needs a promise.
 	return s.KeepsHeadroom || s.fits(uint64(bytes)) || s.used+s.usedBefore < limit
 }
 

@@ -135,6 +135,7 @@ func (g *Gauge) Reserve() uint64 {
 	return full - g.untouched()
 }
 
+// untouched returns the free space that only the engine may use.
 func (g *Gauge) untouched() uint64 {
 	_, full := g.Thresholds()
 	return max(min(full/2, maxUntouched), min(g.last.Need, full-full/minReserveShare))

@@ -65,6 +65,7 @@ func (p *peer) connect() (*connection, error) {
 	}
 }
 
+// connectEither tries the announced IP address, if there is one, and then the host name.
 func (t *Transport) connectEither(ctx context.Context, addr string, announced route) (*connection, error) {
 	if announced.ip.IsValid() {
 		ctx, cancel := context.WithTimeout(ctx, announcedTimeout)

@@ -22,7 +22,7 @@ func (l load) cacheKeys() float64 {
 	return math.Ceil(float64(l.CacheLimit) / float64(l.KeyBytes+l.ValueBytes))
 }
 
-// storedByCache is stored for a cache whose writers outrun eviction. records is the size of the keys' own records.
+// storedByCache returns the same as load.stored, for a cache whose writers outrun eviction. records is the size of the keys' own records.
 func (l load) storedByCache(keys, records float64) (entries, data float64) {
 	tombstones := float64(l.CacheLimit) / core.TombstoneBytes
 	// Each key has an entry in the cache index, and each tombstone has one in the due index.

@@ -149,7 +149,7 @@ func (e *estimate) text() string {
 		b.Linef("Use several clusters, because a node can use only about %d cores, and %s nodes are too few.", mostCores, grouped(maxNodes))
 	}
 	if e.CacheLimit > 0 {
-		b.Linef("A cache with a limit of %s stays within that, even at full write speed.", size(e.CacheLimit))
+		b.Linef("PROVIDE covers a cache with a limit of %s, including its index and tombstones.", size(e.CacheLimit))
 	}
 	if e.IndexBytes >= mib {
 		b.Linef("The memory includes %s for indexes and filters.", size(e.IndexBytes))
