@@ -204,7 +204,8 @@ func TestTreesSurviveACleanShutdown(t *testing.T) {
 		if s := m.Status().Trees; int(s.Loaded) != saved || s.Built != 0 || s.Wrong != 0 {
 			t.Errorf("after the next start: %+v", s)
 		}
-		all[0].put(t, 0)
+		// The write goes through the restarted node, because its peers may not have reconnected to it yet.
+		m.put(t, 0)
 		synctest.Wait()
 		if n := m.savedTrees(t); n != saved-1 {
 			t.Errorf("%d trees are saved after a write; want %d", n, saved-1)
