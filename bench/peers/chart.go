@@ -31,7 +31,7 @@ func (r rounds) drawJobs() ([]byte, error) {
 	highest := 0.0
 	for _, job := range jobNames() {
 		rates := r.jobRow(job, manyCallers, "").rates
-		if ours, redis := rates[0], rates[1]; ours > 0 && redis > 0 {
+		if ours, redis := rates[ordinaryColumn], rates[redisColumn]; ours > 0 && redis > 0 {
 			pairs = append(pairs, pair{job, ours, redis})
 			highest = max(highest, ours, redis)
 		}

@@ -188,7 +188,7 @@ func (c *command) runDay(program string, events []event) (*day, error) {
 	}
 	d := &day{moves: &moves{load: c.load, dynamo: nodes}, sessions: sessions}
 	return d, c.withServers(filepath.Base(program), nodes, 0, func() error {
-		if err := d.fillJob(nodes, sessions); err != nil {
+		if err := d.fillJob(nodes, job{Job: sessions}); err != nil {
 			return err
 		}
 		if c.cloudDisk {

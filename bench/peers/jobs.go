@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,10 +15,17 @@ import (
 
 // The stores of -jobs.
 const (
-	thisTree = "dynamo"
-	jobsPeer = "redis-waitaof"
+	thisTree    = "dynamo"
+	guardedTree = "dynamo-guarded"
+	jobsPeer    = "redis-waitaof"
 
 	tlsSuffix = "+tls" // follows the name of a store that runs with TLS and a user
+)
+
+// The databases of guardedTree.
+const (
+	guardedDatabase   = 2
+	unorderedDatabase = 3
 )
 
 // The parts of -jobs.
@@ -51,7 +59,7 @@ type jobStore interface {
 // jobNames returns the rows of the table of jobs, in the order in which they run.
 func jobNames() []string {
 	names := []string{goPut}
-	for _, j := range bench.Jobs() {
+	for _, j := range allJobs() {
 		names = append(names, j.Name)
 	}
 	return names
@@ -70,7 +78,7 @@ func (c *command) measureJobs() error {
 	}
 	c.load.ops = ops
 	if c.inTurns != "" {
-		return c.eachSetup(func(_ int, with setup) error { return c.compareInTurns(strings.Split(c.inTurns, ","), with, nil) })
+		return c.eachSetup(func(_ int, with setup) error { return c.compareInTurns(c.clustersInTurns(names), with, 0) })
 	}
 	if slices.Contains(parts, partRates) {
 		if err := c.recording(func(record func(int, figures)) error { return c.measureRates(names, record) }); err != nil {
@@ -85,8 +93,8 @@ func (c *command) measureJobs() error {
 
 // chooseJobStores returns the stores that -jobs measures. It fails if it needs the program of this tree, and that is missing.
 func (c *command) chooseJobStores() ([]string, error) {
-	names, err := choose("stores", c.stores, thisTree, jobsPeer)
-	if c.inTurns == "" && slices.Contains(names, thisTree) {
+	names, err := choose("stores", c.stores, thisTree, guardedTree, jobsPeer)
+	if c.inTurns == "" && (slices.Contains(names, thisTree) || slices.Contains(names, guardedTree)) {
 		err = new(dynamo).installed()
 	}
 	return names, err
@@ -133,6 +141,16 @@ func (c *command) applyJobDefaults() (err error) {
 // newNodes returns a cluster for -jobs.
 func (c *command) newNodes() *dynamo {
 	return &dynamo{engine: "pebble", flags: strings.Fields(c.nodeFlags)}
+}
+
+// newNodesFor returns a cluster for thisTree or guardedTree.
+func (c *command) newNodesFor(name string) *dynamo {
+	nodes := c.newNodes()
+	if name == guardedTree {
+		nodes.database = guardedDatabase
+		nodes.flags = append(nodes.flags, "--redis-unordered", strconv.Itoa(unorderedDatabase))
+	}
+	return nodes
 }
 
 // setup says how the clients of the jobs are connected.
@@ -184,11 +202,13 @@ func (c *command) measureRates(names []string, record func(round int, f figures)
 
 // measureSetup runs the jobs on new servers of a store.
 func (c *command) measureSetup(name string, with setup, record func(figures)) error {
-	nodes := c.newNodes()
+	nodes := c.newNodesFor(name)
 	nodes.access = with.access
 	l, s := c.load, jobStore(nodes)
 	if name == jobsPeer {
 		s = &redisStore{processes: processes{access: with.access}, synced: true}
+	}
+	if name != thisTree {
 		l.ops = slices.DeleteFunc(slices.Clone(l.ops), func(op string) bool { return op == goPut })
 	}
 	if err := s.installed(); err != nil {
@@ -227,21 +247,21 @@ func (l load) measureGoPut(s store, n int, each func(figures)) error {
 	return err
 }
 
-// runJobs runs the jobs that are among the operations. It writes the keys of each job before, unless an earlier job has the
+// runJobs runs the jobs that are among the operations. It writes the keys of each job before, unless the previous job has the
 // same ones.
 func (l load) runJobs(s jobStore, callers int, each func(figures)) error {
-	written := map[string]bool{}
-	for _, job := range bench.Jobs() {
-		if !slices.Contains(l.ops, job.Name) {
+	var previous job
+	for _, j := range l.chosenJobs() {
+		if !j.runsOn(s) {
 			continue
 		}
-		if !written[job.Prefix] {
-			if err := l.fillJob(s, job); err != nil {
+		if !j.hasKeysOf(previous) {
+			if err := l.fillJob(s, j); err != nil {
 				return err
 			}
-			written[job.Prefix] = true
 		}
-		f, err := l.measureJob(s, job, callers)
+		previous = j
+		f, err := l.measureJob(s, j, callers)
 		if err != nil {
 			return err
 		}
@@ -259,16 +279,19 @@ func (l load) jobLoad(db bench.Redis, job bench.Job, callers int) *bench.Load {
 }
 
 // fillJob writes the keys of a job. After sessions, it waits until the servers are idle.
-func (l load) fillJob(s jobStore, job bench.Job) error {
-	sessions := job.Prefix == bench.SessionPrefix
+func (l load) fillJob(s jobStore, j job) error {
+	sessions := j.Prefix == bench.SessionPrefix
 	callers := manyCallers // more could overload the nodes, and one refused command repeats a whole cart
 	if sessions {
 		callers = maxWriters
 	}
-	db := s.commands(callers)
+	if j.isPipeline {
+		l.keys = pageKeys
+	}
+	db := j.connect(s, callers)
 	defer db.close()
-	if _, err := l.jobLoad(db, job, callers).Fill(context.Background(), showFill); err != nil {
-		return fmt.Errorf("write the keys of %s: %w", job.Name, err)
+	if _, err := l.jobLoad(db, j.Job, callers).Fill(context.Background(), showFill); err != nil {
+		return fmt.Errorf("write the keys of %s: %w", j.Name, err)
 	}
 	if !sessions {
 		return nil
@@ -277,14 +300,16 @@ func (l load) fillJob(s jobStore, job bench.Job) error {
 }
 
 // measureJob runs a job on keys that exist.
-func (l load) measureJob(s jobStore, job bench.Job, callers int) (figures, error) {
-	db := s.commands(callers)
+func (l load) measureJob(s jobStore, j job, callers int) (figures, error) {
+	db := j.connect(s, callers)
 	defer db.close()
-	if job.Op == bench.OpDelete {
+	if j.Op == bench.OpDelete {
 		l.warm = min(l.warm, time.Duration(l.keys)*time.Microsecond) // so that most keys are left for the measured run
 	}
-	fmt.Fprintf(os.Stderr, "running %s for %v\n", job.Name, l.warm+l.phase)
-	f, err := l.timed(s, l.jobLoad(db, job, callers))
-	f.Op, f.Size, f.Callers = job.Name, job.ValueBytes, callers
+	fmt.Fprintf(os.Stderr, "running %s for %v\n", j.Name, l.warm+l.phase)
+	f, err := l.timed(s, l.loadFor(db, j, callers))
+	f.Op, f.Size, f.Callers = j.Name, j.ValueBytes, callers
+	f.Rate *= float64(j.commands())
+	f.Servers /= float64(j.commands())
 	return f, err
 }

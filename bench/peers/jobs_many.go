@@ -56,7 +56,7 @@ func (m *manySessions) steps(parts []string) []func() error {
 		}
 	}
 	steps := []func() error{
-		func() error { return m.fillJob(m.dynamo, m.save) },
+		func() error { return m.fillJob(m.dynamo, job{Job: m.save}) },
 		cost("get"), cost("visit"), m.copyDirectory, m.addDiskSpace, cost("login"),
 	}
 	if slices.Contains(parts, partRefill) {
@@ -65,13 +65,13 @@ func (m *manySessions) steps(parts []string) []func() error {
 	return steps
 }
 
-// addCost runs a job on the sessions, and adds its row.
+// addCost runs a j on the sessions, and adds its row.
 func (m *manySessions) addCost(name string) error {
-	job, err := bench.ParseJob(name)
+	j, err := bench.ParseJob(name)
 	if err != nil {
 		return err
 	}
-	f, err := m.measureJob(m.dynamo, job, manyCallers)
+	f, err := m.measureJob(m.dynamo, job{Job: j}, manyCallers)
 	if err == nil {
 		m.results.addRequests(name, f)
 	}
@@ -96,7 +96,7 @@ func (m *manySessions) addRefill(row string, took time.Duration, remark string) 
 }
 
 func (m *manySessions) refillAfterBurst() error {
-	burst, err := m.measureJob(m.dynamo, m.save, manyCallers)
+	burst, err := m.measureJob(m.dynamo, job{Job: m.save}, manyCallers)
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ func (r rounds) compareJobs() string {
 	}
 	slices.Sort(counts)
 	var out strings.Builder
-	out.WriteString("| callers | job | a second | Redis | server CPU µs | Redis | rate against Redis |\n")
-	out.WriteString("|--:|---|--:|--:|--:|--:|--:|\n")
+	out.WriteString("| callers | job | a second | guarded | Redis | server CPU µs | guarded | Redis | rate against Redis | guarded against database 0 |\n")
+	out.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	for _, callers := range slices.Compact(counts) {
 		r.writeJobs(&out, callers, "")
 		r.writeJobs(&out, callers, tlsSuffix)
@@ -24,8 +24,16 @@ func (r rounds) compareJobs() string {
 	return out.String()
 }
 
-// jobRow has the figures of this tree and of Redis. A missing figure is 0.
-type jobRow struct{ rates, times [2]float64 }
+// The columns of a jobRow.
+const (
+	ordinaryColumn = iota
+	guardedColumn
+	redisColumn
+	jobColumns
+)
+
+// jobRow has the figures of this tree, for both kinds of keys, and of Redis. A missing figure is 0.
+type jobRow struct{ rates, times [jobColumns]float64 }
 
 // writeJobs writes the rows of one setup, and the geometric mean of its jobs that write.
 func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
@@ -34,7 +42,8 @@ func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
 		for _, n := range slices.Concat(row.rates[:], row.times[:]) {
 			cells = append(cells, cell("%.0f", n))
 		}
-		cells = append(cells, cell("%.2f ×", row.rates[0]/row.rates[1]))
+		ordinary := row.rates[ordinaryColumn]
+		cells = append(cells, cell("%.2f ×", ordinary/row.rates[redisColumn]), cell("%.2f ×", row.rates[guardedColumn]/ordinary))
 		fmt.Fprintf(out, "| %s |\n", strings.Join(cells, " | "))
 	}
 	var writing []jobRow
@@ -44,7 +53,7 @@ func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
 			continue
 		}
 		write(name, row)
-		if name != goPut && name != "set" && name != "get" { // the mean has only the writes of applications
+		if countsAsWrite(name) {
 			writing = append(writing, row)
 		}
 	}
@@ -55,7 +64,7 @@ func (r rounds) writeJobs(out *strings.Builder, callers int, suffix string) {
 
 // jobRow returns the medians of a job or of goPut.
 func (r rounds) jobRow(name string, callers int, suffix string) (row jobRow) {
-	stores := []string{thisTree + suffix, jobsPeer + suffix}
+	stores := []string{ordinaryColumn: thisTree + suffix, guardedColumn: guardedTree + suffix, redisColumn: jobsPeer + suffix}
 	for p := range r {
 		if i := slices.Index(stores, p.store); i >= 0 && p.op == name && p.callers == callers {
 			row.rates[i], row.times[i] = r.median(p, rate), r.median(p, serverTime)
@@ -73,7 +82,7 @@ func cell(format string, n float64) string {
 }
 
 func geometricMean(rows []jobRow) jobRow {
-	mean, exponent := jobRow{[2]float64{1, 1}, [2]float64{1, 1}}, 1/float64(len(rows))
+	mean, exponent := jobRow{[jobColumns]float64{1, 1, 1}, [jobColumns]float64{1, 1, 1}}, 1/float64(len(rows))
 	for _, row := range rows {
 		for i := range row.rates {
 			mean.rates[i] *= math.Pow(row.rates[i], exponent)

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
@@ -15,91 +17,144 @@ import (
 // and short turns let such changes affect all clusters alike.
 const turn = 250 * time.Millisecond
 
-// compareInTurns starts a cluster for each program, and prints how they differ. started has the clusters so far.
-func (c *command) compareInTurns(programs []string, with setup, started []*dynamo) error {
-	if len(programs) == 0 {
-		return c.printTurns(started, with.callers)
+// clustersInTurns returns a cluster for each program of -in-turns and each kind of keys among some stores. The kinds have their
+// own clusters, so that background work counts for the kind that has caused it.
+func (c *command) clustersInTurns(names []string) (clusters []*dynamo) {
+	for program := range strings.SplitSeq(c.inTurns, ",") {
+		for _, name := range names {
+			if name != jobsPeer {
+				nodes := c.newNodesFor(name)
+				nodes.program = program
+				clusters = append(clusters, nodes)
+			}
+		}
 	}
-	nodes := c.newNodes()
-	nodes.program, nodes.access = programs[0], with.access
-	return c.withServers(programs[0], nodes, 1, func() error { return c.compareInTurns(programs[1:], with, append(started, nodes)) })
+	return clusters
+}
+
+// compareInTurns starts the clusters behind those that are started, and prints how all differ.
+func (c *command) compareInTurns(clusters []*dynamo, with setup, started int) error {
+	if started == len(clusters) {
+		return c.printTurns(clusters, with.callers)
+	}
+	nodes := clusters[started]
+	nodes.access = with.access
+	return c.withServers(nodes.program, nodes, 1, func() error { return c.compareInTurns(clusters, with, started+1) })
+}
+
+// turnResult is what a cluster has needed for a job. It is zero if the cluster cannot run the job.
+type turnResult struct {
+	rate    float64 // commands a second
+	cpu     float64 // of the servers, in µs for each command
+	written float64 // to files and sockets, in kB for each command
 }
 
 // printTurns runs the jobs on all clusters, and prints a table in Markdown.
 func (l load) printTurns(clusters []*dynamo, callers int) error {
-	jobs := slices.DeleteFunc(bench.Jobs(), func(j bench.Job) bool { return !slices.Contains(l.ops, j.Name) })
-	means := slices.Repeat([]figures{{Rate: 1, Servers: 1}}, len(clusters))
 	head, rule := fmt.Sprintf("\n| %d callers |", callers), "|---|"
 	for _, d := range clusters {
-		head, rule = head+" "+filepath.Base(d.program)+" |", rule+"--:|"
+		head, rule = fmt.Sprintf("%s %s, database %d |", head, filepath.Base(d.program), d.database), rule+"--:|"
 	}
 	fmt.Printf("%s\n%s\n", head, rule)
-	for i, job := range jobs {
-		filled := i > 0 && jobs[i-1].Prefix == job.Prefix
-		results, err := l.takeTurns(clusters, job, callers, filled)
+	var previous job
+	var writing [][]turnResult
+	for _, j := range l.chosenJobs() {
+		results, err := l.takeTurns(clusters, j, callers, j.hasKeysOf(previous))
 		if err != nil {
 			return err
 		}
-		printTurnRow(job.Name, results)
-		for i, f := range results {
-			means[i].Rate *= math.Pow(f.Rate, 1/float64(len(jobs)))
-			means[i].Servers *= math.Pow(f.Servers, 1/float64(len(jobs)))
+		previous = j
+		printTurnRow(j.Name, results)
+		if countsAsWrite(j.Name) {
+			writing = append(writing, results)
 		}
 	}
-	printTurnRow("geometric mean", means)
+	if len(writing) > 1 {
+		printTurnRow(fmt.Sprintf("geometric mean of %d jobs that write", len(writing)), meanOfTurns(writing))
+	}
 	return nil
 }
 
-func printTurnRow(name string, results []figures) {
+func meanOfTurns(rows [][]turnResult) []turnResult {
+	means, exponent := slices.Repeat([]turnResult{{1, 1, 1}}, len(rows[0])), 1/float64(len(rows))
+	for _, row := range rows {
+		for i, r := range row {
+			means[i].rate *= math.Pow(r.rate, exponent)
+			means[i].cpu *= math.Pow(r.cpu, exponent)
+			means[i].written *= math.Pow(r.written, exponent)
+		}
+	}
+	return means
+}
+
+// printTurnRow prints the results of a job. Each rate is also given relative to that of the first cluster.
+func printTurnRow(name string, results []turnResult) {
 	fmt.Printf("| %s |", name)
-	for _, f := range results {
-		fmt.Printf(" %.0f/s, %.0f µs |", f.Rate, f.Servers)
+	for _, r := range results {
+		if r.rate != 0 {
+			fmt.Printf(" %.0f/s%s, %.0f µs, %.1f kB", r.rate, cell(" (%.2f)", r.rate/results[0].rate), r.cpu, r.written)
+		}
+		fmt.Print(" |")
 	}
 	fmt.Println()
 }
 
 // takeTurns gives a job to the clusters in turns. The CPU time of a cluster includes its work between its turns, such as compactions.
-func (l load) takeTurns(clusters []*dynamo, job bench.Job, callers int, filled bool) ([]figures, error) {
-	loads, results := make([]*bench.Load, len(clusters)), make([]figures, len(clusters))
+func (l load) takeTurns(clusters []*dynamo, j job, callers int, filled bool) ([]turnResult, error) {
+	loads := map[int]*bench.Load{}
 	for i, d := range clusters {
+		if !j.runsOn(d) {
+			continue
+		}
 		if !filled {
-			if err := l.fillJob(d, job); err != nil {
+			if err := l.fillJob(d, j); err != nil {
 				return nil, err
 			}
 		}
-		db := d.commands(callers)
+		db := j.connect(d, callers)
 		defer db.close()
-		loads[i] = l.jobLoad(db, job, callers)
+		loads[i] = l.loadFor(db, j, callers)
 	}
-	before, err := cpuOfEach(clusters)
+	before, err := usageOfEach(clusters)
 	if err != nil {
 		return nil, err
 	}
-	turns := max(1, int(l.phase/turn))
-	for range turns {
-		for i, run := range loads {
-			r, err := run.Run(context.Background(), bench.Plan{Duration: turn})
+	results, commands := make([]turnResult, len(clusters)), make([]float64, len(clusters))
+	took := make([]time.Duration, len(clusters))
+	for range max(1, l.phase/turn) {
+		for _, i := range slices.Sorted(maps.Keys(loads)) {
+			began := time.Now()
+			r, err := loads[i].Run(context.Background(), bench.Plan{Duration: turn})
 			if err != nil {
 				return nil, err
 			}
 			showErrors(r)
-			results[i].Ops += int(r.Operations)
-			results[i].Rate += r.Rate / float64(turns)
+			took[i] += time.Since(began) // a pipeline may end long after its turn
+			commands[i] += float64(r.Operations) * float64(j.commands())
 		}
 	}
-	after, err := cpuOfEach(clusters)
-	for i := range after {
-		results[i].Servers = (after[i] - before[i]) * 1e6 / float64(max(1, results[i].Ops))
+	after, err := usageOfEach(clusters)
+	if err != nil {
+		return nil, err
 	}
-	return results, err
+	for i := range loads {
+		n := max(1, commands[i])
+		results[i] = turnResult{n / took[i].Seconds(), (after[i].cpu - before[i].cpu) * 1e6 / n, (after[i].written - before[i].written) / 1e3 / n}
+	}
+	return results, nil
 }
 
-// cpuOfEach returns the CPU time of each cluster, in seconds.
-func cpuOfEach(clusters []*dynamo) (used []float64, err error) {
-	used = make([]float64, len(clusters))
+// clusterUsage has the CPU time of a cluster in seconds, and the bytes that it has written to files and sockets.
+type clusterUsage struct{ cpu, written float64 }
+
+func usageOfEach(clusters []*dynamo) (used []clusterUsage, err error) {
+	used = make([]clusterUsage, len(clusters))
 	for i, d := range clusters {
-		if used[i], err = cpuSeconds(d.pids()...); err != nil {
+		if used[i].cpu, err = cpuSeconds(d.pids()...); err != nil {
 			return nil, err
+		}
+		for _, pid := range d.pids() {
+			used[i].written += writtenBytes(pid)
 		}
 	}
 	return used, nil

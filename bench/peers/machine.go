@@ -82,6 +82,12 @@ func readBytes(pid int) float64 {
 	return n
 }
 
+// writtenBytes is readBytes for writes.
+func writtenBytes(pid int) float64 {
+	n, _ := strconv.ParseFloat(procField(fmt.Sprintf("/proc/%d/io", pid), "wchar"), 64)
+	return n
+}
+
 // deviceBytes returns how much all processes have written to the block device of the data directories below dir, or NaN if there
 // is no such device. write_bytes in /proc can be several times too high: it counts a whole folio of the page cache for each sync.
 func deviceBytes(dir string) float64 {
