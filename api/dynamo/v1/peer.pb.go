@@ -5215,7 +5215,12 @@ type Prepare struct {
 	// a full disk promises too.
 	Cleans bool `protobuf:"varint,6,opt,name=cleans,proto3" json:"cleans,omitempty"`
 	// Peeks says that the read is only for requests that do not count as a use of the key.
-	Peeks         bool `protobuf:"varint,7,opt,name=peeks,proto3" json:"peeks,omitempty"`
+	Peeks bool `protobuf:"varint,7,opt,name=peeks,proto3" json:"peeks,omitempty"`
+	// Known is the ballot of a state that the sender has, and that the answer omits. From format 21 on.
+	Known uint64 `protobuf:"varint,8,opt,name=known,proto3" json:"known,omitempty"`
+	// Only_use says that the sender has read the key of a cache without this owner, which only counts
+	// the use, and does not answer. From format 21 on.
+	OnlyUse       bool `protobuf:"varint,9,opt,name=only_use,json=onlyUse,proto3" json:"only_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5295,6 +5300,20 @@ func (x *Prepare) GetCleans() bool {
 func (x *Prepare) GetPeeks() bool {
 	if x != nil {
 		return x.Peeks
+	}
+	return false
+}
+
+func (x *Prepare) GetKnown() uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return 0
+}
+
+func (x *Prepare) GetOnlyUse() bool {
+	if x != nil {
+		return x.OnlyUse
 	}
 	return false
 }
@@ -5419,7 +5438,13 @@ type Accept struct {
 	Lived uint64 `protobuf:"varint,6,opt,name=lived,proto3" json:"lived,omitempty"`
 	// Uses_reserve says that a client's request has no majority without a full disk, which then
 	// stores the state in its reserve. From format 19 on.
-	UsesReserve   bool `protobuf:"varint,7,opt,name=uses_reserve,json=usesReserve,proto3" json:"uses_reserve,omitempty"`
+	UsesReserve bool `protobuf:"varint,7,opt,name=uses_reserve,json=usesReserve,proto3" json:"uses_reserve,omitempty"`
+	// First is 0 except in a short round, which also asks for the promise of the ballots from first on.
+	// Its state follows from the one with the ballot base, whose value has expired at the sender if
+	// expired is set. From format 21 on.
+	First         uint64 `protobuf:"varint,8,opt,name=first,proto3" json:"first,omitempty"`
+	Base          uint64 `protobuf:"varint,9,opt,name=base,proto3" json:"base,omitempty"`
+	Expired       bool   `protobuf:"varint,10,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5499,6 +5524,27 @@ func (x *Accept) GetLived() uint64 {
 func (x *Accept) GetUsesReserve() bool {
 	if x != nil {
 		return x.UsesReserve
+	}
+	return false
+}
+
+func (x *Accept) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Accept) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *Accept) GetExpired() bool {
+	if x != nil {
+		return x.Expired
 	}
 	return false
 }
@@ -7830,7 +7876,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05delay\x18\x06 \x01(\x04R\x05delay\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xbb\x01\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xec\x01\n" +
 	"\aPrepare\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -7838,7 +7884,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\x04R\x04last\x12\x16\n" +
 	"\x06cleans\x18\x06 \x01(\bR\x06cleans\x12\x14\n" +
-	"\x05peeks\x18\a \x01(\bR\x05peeks\"\xc2\x01\n" +
+	"\x05peeks\x18\a \x01(\bR\x05peeks\x12\x14\n" +
+	"\x05known\x18\b \x01(\x04R\x05known\x12\x19\n" +
+	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\xc2\x01\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -7847,7 +7895,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x10\n" +
 	"\x03age\x18\x06 \x01(\x04R\x03age\x12\x14\n" +
 	"\x05lived\x18\a \x01(\x04R\x05lived\x12\x12\n" +
-	"\x04full\x18\b \x01(\bR\x04full\"\xc9\x01\n" +
+	"\x04full\x18\b \x01(\bR\x04full\"\x8d\x02\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -7855,7 +7903,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x14\n" +
 	"\x05lived\x18\x06 \x01(\x04R\x05lived\x12!\n" +
-	"\fuses_reserve\x18\a \x01(\bR\vusesReserve\"j\n" +
+	"\fuses_reserve\x18\a \x01(\bR\vusesReserve\x12\x14\n" +
+	"\x05first\x18\b \x01(\x04R\x05first\x12\x12\n" +
+	"\x04base\x18\t \x01(\x04R\x04base\x12\x18\n" +
+	"\aexpired\x18\n" +
+	" \x01(\bR\aexpired\"j\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +

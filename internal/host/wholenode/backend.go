@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -19,8 +20,8 @@ type backend struct {
 	library    *top.Sender // the program that embeds the node
 }
 
-func newBackend(r *runtime.Runtime, recorder *top.Recorder, requestTimeout time.Duration) backend {
-	return backend{Runtime: r, top: recorder, library: top.NewSender(top.Client{Interface: top.Library}), increments: increments.New(r, requestTimeout)}
+func newBackend(r *runtime.Runtime, recorder *top.Recorder, batches *batch.Runner) backend {
+	return backend{Runtime: r, top: recorder, library: top.NewSender(top.Client{Interface: top.Library}), increments: increments.New(r, batches)}
 }
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.

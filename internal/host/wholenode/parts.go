@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/grpcapi"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
@@ -54,15 +55,16 @@ type Parts struct {
 	Mux     *mux.Mux      // divides the connections of the listener by protocol
 	Top     *top.Recorder // counts the requests of clients
 
-	addr     string             // host:port at which others reach the node
-	bound    string             // host:port on which the node listens
-	forRedis redisAddrs         // the same of the additional ports for Redis clients
-	start    uint64             // names this start
-	delay    time.Duration      // for which stop still answers clients
-	kept     *storage.Kept      // the tables that were kept at the start; nil: none
-	pollers  *poll.Group        // read the connections of peers and of clients of Redis
-	tracer   *tracing.Tracer    // nil if tracing is off
-	backend  backend            // executes the requests of clients
+	addr     string          // host:port at which others reach the node
+	bound    string          // host:port on which the node listens
+	forRedis redisAddrs      // the same of the additional ports for Redis clients
+	start    uint64          // names this start
+	delay    time.Duration   // for which stop still answers clients
+	kept     *storage.Kept   // the tables that were kept at the start; nil: none
+	pollers  *poll.Group     // read the connections of peers and of clients of Redis
+	tracer   *tracing.Tracer // nil if tracing is off
+	backend  backend         // executes the requests of clients
+	batches  *batch.Runner
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
 	grpc     *grpcapi.Service   // for clients, with gRPC and frames
@@ -225,10 +227,14 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
-	p.backend = newBackend(p.Runtime, p.Top, o.Limits.Timeout)
+	p.batches = batch.New(batch.Options{
+		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes},
+		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions,
+	})
+	p.backend = newBackend(p.Runtime, p.Top, p.batches)
 	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients)
 	p.redis = redis.New(redis.Options{
-		Backend: p.Runtime, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Sentinel: s.sentinelOptions(p),
@@ -301,9 +307,11 @@ func (p *Parts) stop() error {
 	p.Runtime.Drain(grace) // waits for requests that do not come over HTTP
 	p.Runtime.Shutdown()
 	err := p.Runtime.Stop() // answers all requests that are left
+	p.batches.Stop()
 	p.grpc.Close()
 	p.redis.Close()
 	p.backend.increments.Close()
+	p.batches.Wait()
 	p.pollers.Close()
 	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()

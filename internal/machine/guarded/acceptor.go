@@ -57,6 +57,8 @@ type vote struct {
 	record
 	tenure tenure
 	batch  uint64 // makes the record durable
+	// inMemory is the highest promise to this node's own short rounds, which the record may lack.
+	inMemory core.Ballot
 }
 
 // load returns what this node knows of a key, unless it has no vote on it.
@@ -67,11 +69,14 @@ func (m *Machine) load(key core.GuardedKey, out *core.Out) (v vote, votes bool) 
 	if v.record, v.batch, votes = m.records.record(key, out); v.since != v.tenure.since {
 		v.record = record{since: v.tenure.since, indexed: v.indexed}
 	}
+	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key))
 	return v, votes
 }
 
 // highest returns the highest ballot that an owner has promised for a key.
-func (v *vote) highest() core.Ballot {
+func (v *vote) highest() core.Ballot { return max(v.highestStored(), v.inMemory) }
+
+func (v *vote) highestStored() core.Ballot {
 	if v.promised == 0 {
 		return v.tenure.floor
 	}
@@ -106,6 +111,10 @@ func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key co
 
 // prepare answers the first question of a round, or a read. A full disk refuses only puts of keys that do not exist.
 func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *core.Out) {
+	if q.OnlyUse {
+		m.noteCacheUse(now, q.Key)
+		return
+	}
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes {
 		return
@@ -115,7 +124,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
 			return
 		}
-		if m.refusesCacheKey(q, &v.record) || !m.space.Reserve(q.Key, len(v.state), func() bool { return m.fullDiskPromises(q, &v.record) }) {
+		if m.refusesCacheKey(q.Key, &v.record) && !q.Cleans || !m.space.Reserve(q.Key, len(v.state), func() bool { return m.fullDiskPromises(q, &v.record) }) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
@@ -131,15 +140,23 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		m.noteCacheRead(now, q.Key, v.state)
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
-	answer := &core.Prepared{
-		Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state,
-		Age: m.ageOf(now, &v.record), Lived: m.lived(now, &v.record),
-		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatLines,
+	answer := m.describe(now, &v.record)
+	if v.accepted == q.Known {
+		answer.State = nil
 	}
 	m.reply(now, e, answer, v.batch, out)
 }
 
-// accept answers the second question of a round.
+// describe returns this node's answer to a first question that it grants.
+func (m *Machine) describe(now core.Now, r *record) *core.Prepared {
+	return &core.Prepared{
+		Disk: m.view.Acceptor, Granted: true, Promised: r.promised, Accepted: r.accepted, State: r.state,
+		Age: m.ageOf(now, r), Lived: m.lived(now, r),
+		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatLines,
+	}
+}
+
+// accept answers the second question of a round, or the only one of a short round.
 func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes {
@@ -149,9 +166,10 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	switch {
 	case err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
-	case q.Ballot < v.highest():
+	case q.Ballot < v.highest(), q.First != 0 && !m.agreesWithShortRound(now, q, &v):
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
-	case !m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
+	case q.First != 0 && !m.hasSpaceForShortRound(q.Key, &v.record),
+		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		promised := v.highest()

@@ -159,9 +159,9 @@ func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
 }
 
 // refusesCacheKey reports whether this node refuses a round that would add a record to a cache with too many tombstones.
-func (m *Machine) refusesCacheKey(q *core.Prepare, own *record) bool {
-	e := m.evictorOf(q.Key.Database())
-	return e != nil && e.target.RefusesKeys && own.promised == 0 && !q.Cleans
+func (m *Machine) refusesCacheKey(key core.GuardedKey, own *record) bool {
+	e := m.evictorOf(key.Database())
+	return e != nil && e.target.RefusesKeys && own.promised == 0
 }
 
 // sweepsOften reports whether a cache has so many tombstones that they should be erased as soon as they are due.
@@ -171,7 +171,13 @@ func (m *Machine) sweepsOften() bool {
 
 // noteCacheRead records the read of a value.
 func (m *Machine) noteCacheRead(now core.Now, key core.GuardedKey, encodedState []byte) {
-	if e := m.evictorOf(key.Database()); e != nil && headOf(encodedState).value.Version != 0 {
+	if headOf(encodedState).value.Version != 0 {
+		m.noteCacheUse(now, key)
+	}
+}
+
+func (m *Machine) noteCacheUse(now core.Now, key core.GuardedKey) {
+	if e := m.evictorOf(key.Database()); e != nil {
 		e.noteUse(now, key)
 	}
 }

@@ -25,6 +25,8 @@ type contact struct {
 	silent  bool          // it has missed a ping, and has not answered since
 	heard   bool          // it has answered something since the latest ping was sent
 	avoided time.Duration // Mono until which requests ask other nodes first
+	late    bool          // a read has waited for it in vain, and it has not answered since
+	full    bool          // its latest answer about its disk says that it has no space
 
 	start   uint64 // of the process whose clock was read
 	clock   remoteclock.Reading
@@ -80,10 +82,19 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 func (c *contact) hear(now core.Now, e *core.Envelope) {
 	c.silent = false
 	c.heard = true
-	a, ok := e.Msg.(*core.Proposed)
-	if !ok {
-		return
+	c.late = false
+	switch a := e.Msg.(type) {
+	case *core.Proposed:
+		c.hearProposer(now, a)
+	case *core.Prepared:
+		c.full = a.Full || c.full && !a.Granted
+	case *core.Refused:
+		c.full = c.full || a.Why == core.RefusedStorageFull
 	}
+}
+
+// hearProposer reads the peer's clock.
+func (c *contact) hearProposer(now core.Now, a *core.Proposed) {
 	reading := remoteclock.Reading{At: now.Mono, Remote: a.Clock}
 	if a.Start == c.start && a.Clock != 0 {
 		reading = c.clock.Or(reading)

@@ -6,6 +6,8 @@
 //	queue.go        how many of these requests run, while the others wait
 //	contact.go      whether a peer answers, and its clock
 //	round.go        the proposer: one round for all requests that wait for a key
+//	read.go         a read asks only a majority, and begins at any owner
+//	short.go        a write at the first owner asks both questions at once
 //	turn.go         a write that has lost again and again gets its turn
 //	poll.go         one question to all owners, and the count of their votes
 //	state.go        what a round decides: the value, and the outcomes of recent writes

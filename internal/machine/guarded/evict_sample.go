@@ -29,7 +29,7 @@ const (
 	minIdle = time.Millisecond
 )
 
-// sampler finds keys of one cache that have not been used for long. Each owner is asked for each read, so all owners know the reads.
+// sampler finds keys of one cache that have not been used for long. Each owner hears of each read, also if it is not asked.
 type sampler struct {
 	m         *Machine
 	database  uint8

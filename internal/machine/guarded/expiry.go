@@ -6,15 +6,20 @@ import (
 )
 
 // A request that only sets the expiry of a key writes the value again, on the condition that its version is unchanged. So
-// proposers of all releases can execute it. Its first try names the version 0, so it fails, and the answer has the value.
+// proposers of all releases can execute it. Its first try guesses the value. Without a guess it names the version 0, so it fails,
+// and the answer has the value.
 
 // maxExpiryTries limits these tries. A write that has lost twice gets a turn, so it rarely needs more than four.
 const maxExpiryTries = 16
 
 // beginExpiry prepares the first try, and reserves the serials of the others.
-func (r *request) beginExpiry() {
+func (r *request) beginExpiry(now core.Now, out *core.Out) {
 	r.m.serial += maxExpiryTries - 1
-	r.writeAgain(&core.GuardedValue{Type: types.Value})
+	v, _ := r.m.guess(now, r.key, out)
+	if !v.Exists() {
+		v.Type = types.Value
+	}
+	r.writeAgain(&v)
 }
 
 // writeAgain makes the request write a value again, with the expiry that its client wants.

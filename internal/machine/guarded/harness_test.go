@@ -35,6 +35,26 @@ type cluster struct {
 
 	database uint8            // of the next requests
 	limits   core.CacheLimits // from the next restart on
+	caches   bool             // the nodes keep all records in memory, from the next restart on
+}
+
+// mapCache is a Cache without a limit. If it is nil, it keeps nothing.
+type mapCache map[string][]byte
+
+func (c mapCache) CachedRecord(key []byte) []byte { return c[string(key)] }
+func (c mapCache) CachesRecord(key []byte) bool   { return c[string(key)] != nil }
+
+func (c mapCache) CacheRecord(key string, value []byte) {
+	if c != nil {
+		c[key] = value
+	}
+}
+
+func (c *cluster) newCache() mapCache {
+	if c.caches {
+		return mapCache{}
+	}
+	return nil
 }
 
 type node struct {
@@ -108,7 +128,7 @@ func (c *cluster) restart(name id.Node) {
 	c.starts++
 	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare, JournalBytes: 4096}
 	config.CacheLimits = c.limits
-	n.Machine = New(config, countingStore{n.store, &c.reads}, n, new(admission.SlotPool))
+	n.Machine = New(config, countingStore{n.store, &c.reads}, n, c.newCache(), new(admission.SlotPool))
 	stored, err := core.LoadVoteClock(n.store)
 	if err != nil {
 		c.t.Fatal(err)

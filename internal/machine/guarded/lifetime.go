@@ -36,6 +36,12 @@ func (m *Machine) lived(now core.Now, r *record) time.Duration {
 	return max(0, m.clockAt(now).Run-r.born)
 }
 
+// hasOutlivedTTL reports whether the value in a record has a TTL that is over, by this node's age.
+func (m *Machine) hasOutlivedTTL(now core.Now, r *record) bool {
+	ttl := headOf(r.state).value.TTL
+	return ttl != 0 && exceedsTTL(ttl, m.lived(now, r))
+}
+
 // ages returns the lowest and the highest age that the voters have reported for the next value. Both are 0 if none has it.
 func (r *rounds) ages() (lowest, highest time.Duration) {
 	lowest = core.Never
@@ -61,6 +67,10 @@ func (r *rounds) agreesOnExpiry(now core.Now) bool {
 	}
 	if r.next.began == 0 {
 		return isExpired(&r.next.value, 0, now.Wall)
+	}
+
+	if r.short.running {
+		return slices.ContainsFunc(r.voters, r.reportsExpiry) // another owner accepts the round only if it agrees
 	}
 
 	// One owner's age is not enough. The others may have been down, and have told a client that more time is left:

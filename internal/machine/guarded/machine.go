@@ -89,7 +89,8 @@ type Machine struct {
 	rounds    map[string]*rounds             // by store key
 	turns     map[string]*turn               // by store key
 	blocked   map[string]*blockedKey         // by store key
-	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard for which owners have refused a round
+	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard that owners have reported, or short rounds have used
+	usualRead time.Duration                  // for how long the questions of reads have waited lately
 	proposals int
 	forPeers  int           // the proposals that peers wait for
 	needs     uint64        // see core.GuardedReport
@@ -118,7 +119,7 @@ type Machine struct {
 }
 
 // New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
-func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Machine {
+func New(c Config, store core.Store, space Space, cache Cache, pool *admission.SlotPool) *Machine {
 	c.Served = cmp.Or(c.Served, new(core.Served))
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
@@ -126,7 +127,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
 		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{},
-		records: newRecords(store, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
+		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
@@ -208,6 +209,9 @@ func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if a, ok := e.Msg.(*core.Prepared); ok && !a.Granted {
 		m.notePromise(e.Partition, a.Promised)
 	}
+	if a, ok := e.Msg.(*core.Accepted); ok && !a.Granted {
+		m.notePromise(e.Partition, a.Promised)
+	}
 	if t := m.tasks[e.Req]; t != nil {
 		t.deliver(now, e, out)
 		m.endStep(now, out)
@@ -240,6 +244,7 @@ func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	m.records.evict(0) // memory must not hide the damage, because scans read the disk
 	for _, key := range d.Keys {
 		if core.IsGuardedKey(key) || core.IsTenureKey(key) {
+			m.records.cache.CacheRecord(string(key), nil)
 			m.records.get(key, out) // it may have been written again
 		}
 	}

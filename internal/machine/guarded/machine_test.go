@@ -385,7 +385,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add((&record{promised: 11, accepted: 11, state: s.encode()}).encode())
 	f.Add((&tenure{since: 1, floor: 2, copied: 3}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if CheckTenure(b) == nil || CheckRecord(b) != nil {
+		if _, _, _, err := Inspect(b); CheckTenure(b) == nil || err != nil {
 			return
 		}
 		r, _ := decodeRecord(b)

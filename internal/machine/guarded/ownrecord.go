@@ -6,9 +6,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// loadOwn returns this node's record for the beginning of a round. If ready is false, the record is being prefetched, and the
-// round begins again afterwards.
-func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, ready bool) {
+// loadOwn returns this node's record for the beginning of a round, and whether it is loaded and counts as a vote. If ready is false,
+// the record is being prefetched, and the round begins again afterwards.
+func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, votes, ready bool) {
 	m := r.m
 	forClient := slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.isBackground() })
 	slowDisk := out.PrefetchMode == core.PrefetchAll || out.PrefetchMode == core.PrefetchBackground && !forClient
@@ -17,12 +17,12 @@ func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, ready bool) {
 		read = m.prefetchRecords(r.partition, r.key)
 	}
 	if read == nil {
-		own, _ = m.load(r.key, out)
-		return own, true
+		own, votes = m.load(r.key, out)
+		return own, votes, true
 	}
 	if onlyReads {
-		// A read needs the record only for the length of its timeout. Without it, all owners read their disks at the same time.
-		return vote{}, true
+		// The read asks this node with a message, so that the owners read their disks at the same time.
+		return vote{}, false, true
 	}
 	r.step = pausing
 	r.prefetched = true
@@ -35,5 +35,23 @@ func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, ready bool) {
 			m.endStep(now, out)
 		}
 	}})
-	return vote{}, false
+	return vote{}, false, false
+}
+
+// guess returns what a key probably has, by this node's own record. ok is false if that record is no help.
+func (m *Machine) guess(now core.Now, key core.GuardedKey, out *core.Out) (v core.GuardedValue, ok bool) {
+	waitsForDisk := out.PrefetchMode == core.PrefetchAll && !m.records.isInMemory(key.Data())
+	if waitsForDisk || !m.hasStableVote() || !m.reachesMajority(m.partitionOf(key)) {
+		return v, false
+	}
+	own, votes := m.load(key, out)
+	s, _ := decodeState(own.state)
+	switch {
+	case !votes || s.hold != nil:
+		return v, false
+	case isExpired(&s.value, m.lived(now, &own.record), now.Wall):
+		return v, true
+	}
+	s.value.TTL = 0
+	return s.value, true
 }

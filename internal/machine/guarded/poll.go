@@ -40,29 +40,53 @@ const (
 	outbid             // it has promised a higher ballot
 	refused            // it has no vote at present, or has another guard
 	full               // it has no space
-	unreachable        // it was not asked, or the message was not sent
+	unreachable        // it looks dead, or the message was not sent
+	spare              // it is asked only if the others are not enough
 )
 
 // ask sends a question to the owners in some groups that are not dead. It returns how long they have for their answers.
 func (m *Machine) ask(now core.Now, t *ticket, p *poll, groups []*decision.Group, question core.Message, bytes, tries int, out *core.Out) time.Duration {
-	p.guard, p.asked, p.voters = m.view.Guard, now.Mono, p.voters[:0]
-	var trip time.Duration
+	m.listVoters(now, p, groups)
+	return m.askSpares(now, t, p, question, bytes, tries, out)
+}
+
+// listVoters begins a poll of the owners in some groups. Each is spare or unreachable.
+func (m *Machine) listVoters(now core.Now, p *poll, groups []*decision.Group) {
+	p.guard, p.asked = m.view.Guard, now.Mono
+	p.voters = slices.Grow(p.voters[:0], len(groups[0].Owners(p.partition)))
 	for _, g := range groups {
 		for _, owner := range g.Owners(p.partition) {
 			if p.find(owner.Node) != nil {
 				continue
 			}
-			v := voter{node: owner.Node}
-			if peer, ok := m.reach(owner.Node); ok {
-				trip = max(trip, peer.Trip)
-				m.send(t.id, owner.Node, p.partition, now.Mono+id.MaxMessageAge, question, out)
-			} else {
-				v.answer = unreachable
+			v := voter{node: owner.Node, answer: unreachable}
+			if _, ok := m.reach(owner.Node); ok {
+				v.answer = spare
 			}
 			p.voters = append(p.voters, v)
 		}
 	}
+}
+
+// askSpares is ask for the voters that are spare.
+func (m *Machine) askSpares(now core.Now, t *ticket, p *poll, question core.Message, bytes, tries int, out *core.Out) time.Duration {
+	var trip time.Duration
+	for i := range p.voters {
+		v := &p.voters[i]
+		if v.answer == spare {
+			m.askVoter(now, t, p, v, question, out)
+		}
+		if v.answer == awaited {
+			peer, _ := m.view.Peer(v.node)
+			trip = max(trip, peer.Trip)
+		}
+	}
 	return min(m.config.PeerTimeout<<min(tries, 4)+2*trip+peercall.Transfer(bytes, tries), id.MaxMessageAge)
+}
+
+func (m *Machine) askVoter(now core.Now, t *ticket, p *poll, v *voter, question core.Message, out *core.Out) {
+	v.answer = awaited
+	m.send(t.id, v.node, p.partition, now.Mono+id.MaxMessageAge, question, out)
 }
 
 func (p *poll) find(n id.Node) *voter {

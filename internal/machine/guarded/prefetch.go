@@ -12,7 +12,9 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 	}
 	switch q := e.Msg.(type) {
 	case *core.Prepare:
-		return m.prefetchRecords(e.Partition, q.Key)
+		if !q.OnlyUse {
+			return m.prefetchRecords(e.Partition, q.Key)
+		}
 	case *core.Accept:
 		return m.prefetchRecords(e.Partition, q.Key)
 	case *core.Erase:
@@ -38,7 +40,7 @@ func (m *Machine) prefetchRecords(p ring.Partition, keys ...core.GuardedKey) cor
 		missing = append(missing, core.TenureKey(p))
 	}
 	for _, key := range keys {
-		if _, found := m.records.recent[string(key.Data())]; !found && !key.IsZero() {
+		if !key.IsZero() && !m.records.isInMemory(key.Data()) {
 			missing = append(missing, key.Data())
 		}
 	}

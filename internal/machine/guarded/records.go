@@ -67,15 +67,28 @@ type tenure struct {
 	since  uint64
 	floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
 	copied uint64      // digest of the guard for which the partition was copied
+	// ceiling is at least each ballot that this disk has promised to its own short rounds. It is 0 before core.FormatShortRounds.
+	ceiling core.Ballot
+
+	// These fields are not stored.
+	ceilingBatch uint64      // makes the ceiling durable
+	forgotten    core.Ballot // a promise to a short round whose key is not known any more, so it holds for all keys
 }
 
 func (t *tenure) encode() []byte {
-	return appendNumbers(nil, formatVersion, t.since, uint64(t.floor), t.copied)
+	b := appendNumbers(nil, formatVersion, t.since, uint64(t.floor), t.copied)
+	if t.ceiling != 0 {
+		b = appendNumbers(b, uint64(t.ceiling))
+	}
+	return b
 }
 
 func decodeTenure(b []byte) (tenure, error) {
 	d := newDecoder(b)
 	t := tenure{since: d.Uvarint(math.MaxUint64), floor: core.Ballot(d.Uvarint(math.MaxInt64)), copied: d.Uvarint(math.MaxUint64)}
+	if d.Len() > 0 {
+		t.ceiling = core.Ballot(d.Uvarint(math.MaxInt64))
+	}
 	if d.End() != nil {
 		return t, errMalformed
 	}
@@ -104,12 +117,6 @@ func Wins(encoded []byte, f func(start, serial, version uint64)) {
 	}
 }
 
-// CheckRecord returns an error if the record of a guarded key cannot be read.
-func CheckRecord(value []byte) error {
-	_, _, _, err := Inspect(value) //nolint:dogsled // only the error matters
-	return err
-}
-
 // CheckTenure returns an error if the record at a core.TenureKey cannot be read.
 func CheckTenure(value []byte) error {
 	_, err := decodeTenure(value)
@@ -126,9 +133,20 @@ const (
 	writeOverhead = 128
 )
 
+// Cache keeps durable records in memory, in the space that the node has for records of all kinds. Package replica implements it.
+type Cache interface {
+	// CachedRecord returns a copy of the record at a store key, or nil.
+	CachedRecord(key []byte) []byte
+	// CachesRecord reports whether CachedRecord probably has a record.
+	CachesRecord(key []byte) bool
+	// CacheRecord replaces the record at a store key, or removes it if value is nil.
+	CacheRecord(key string, value []byte)
+}
+
 // records shows the store with the recent writes, also those that are not durable yet.
 type records struct {
 	base    core.Store
+	cache   Cache                  // it may have an old record of a key that is in recent
 	batch   uint64                 // which will contain the next write
 	synced  uint64                 // the latest batch that is known to be durable
 	recent  map[string]recentWrite // by store key
@@ -150,9 +168,9 @@ type recentKey struct {
 	bytes int
 }
 
-func newRecords(base core.Store, shards int) records {
+func newRecords(base core.Store, cache Cache, shards int) records {
 	limit := max(minRecentBytes, share.Of(recentBytes, shards))
-	return records{base: base, batch: 1, limit: limit, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
+	return records{base: base, cache: cache, batch: 1, limit: limit, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
 }
 
 // get returns the value of a store key or nil, and the batch that makes this durable or 0. ok is false if the record is
@@ -164,15 +182,27 @@ func (s *records) get(key []byte, out *core.Out) (value []byte, batch uint64, ok
 		}
 		return w.value, batch, true
 	}
-	switch value, err := s.base.Get(key); {
-	case err == nil, errors.Is(err, core.ErrNotFound):
+	if value := s.cache.CachedRecord(key); value != nil {
 		return value, 0, true
+	}
+	switch value, err := s.base.Get(key); {
+	case err == nil:
+		s.cache.CacheRecord(string(key), value)
+		return value, 0, true
+	case errors.Is(err, core.ErrNotFound):
+		return nil, 0, true
 	case errors.Is(err, core.ErrDamaged):
 		s.noteDamaged(key)
 	default:
 		fail(err, out)
 	}
 	return nil, 0, false
+}
+
+// isInMemory reports whether get probably needs no read of the store.
+func (s *records) isInMemory(key []byte) bool {
+	_, found := s.recent[string(key)]
+	return found || s.cache.CachesRecord(key)
 }
 
 func (s *records) noteDamaged(key []byte) {
@@ -220,11 +250,12 @@ func (s *records) pending() uint64 {
 	return 0
 }
 
-// evict drops the oldest durable writes from memory, until the others have at most so many bytes.
+// evict moves the oldest durable writes to the cache, until the others have at most so many bytes.
 func (s *records) evict(keep int) {
 	for s.bytes > keep && s.order[0].batch <= s.synced {
 		oldest := s.order[0]
-		if s.recent[oldest.key].batch == oldest.batch {
+		if w := s.recent[oldest.key]; w.batch == oldest.batch {
+			s.cache.CacheRecord(oldest.key, w.value)
 			delete(s.recent, oldest.key)
 		}
 		s.order[0], s.order, s.bytes = recentKey{}, s.order[1:], s.bytes-oldest.bytes
@@ -252,6 +283,10 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 		var err error
 		t, err = decodeTenure(value)
 		ok = !fail(err, out)
+
+		// An earlier process may have promised any ballot up to the ceiling in memory. If this one voted for a lower ballot, the
+		// state of that short round could replace a value that was decided without it.
+		t.forgotten = t.ceiling
 	}
 	if ok {
 		s.tenures[p] = t
@@ -261,7 +296,7 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 
 func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
 	old := s.tenures[p]
-	invariant.Require(t.since != old.since || t.floor >= old.floor, "the promise for a partition never falls within a tenure")
+	invariant.Require(t.since != old.since || t.floor >= old.floor && t.ceiling >= old.ceiling, "the promise for a partition never falls within a tenure")
 	s.tenures[p] = t
 	s.put(core.TenureKey(p), t.encode(), out)
 }

@@ -14,7 +14,7 @@ type emptyStore struct{ core.Store }
 func (emptyStore) Get([]byte) ([]byte, error) { return nil, core.ErrNotFound }
 
 func TestRecentWritesAreLimited(t *testing.T) {
-	s, out := newRecords(emptyStore{}, 1), new(core.Out)
+	s, out := newRecords(emptyStore{}, mapCache(nil), 1), new(core.Out)
 	const keys = 8
 	value := make([]byte, recentBytes/4)
 	for i := range keys {

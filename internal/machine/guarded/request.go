@@ -54,6 +54,8 @@ type request struct {
 	proposed bool
 	// contended says that a proposer has let the request wait for other writes shortly before its deadline.
 	contended bool
+	// triedHere says that this node has tried to answer the read itself, although another owner is the key's proposer.
+	triedHere bool
 
 	needsClock *contact // the node asked last, while the write waits for its clock
 	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
@@ -90,6 +92,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 		m.finish(q, core.NotExecuted(core.CodeTimeout), out)
 	case q.Op == core.OpGuardedList:
 		m.list(now, q, out)
+	case q.Guarded.MayGuess && m.answerWithGuess(now, q, out):
 	default:
 		r := &request{
 			Request: q, m: m, key: core.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
@@ -101,12 +104,22 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			m.serial++
 			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
 			if q.Options.OnlyExpiry {
-				r.beginExpiry()
+				r.beginExpiry(now, out)
 			}
 		}
 		r.admit(now, out)
 	}
 	m.endStep(now, out)
+}
+
+// answerWithGuess answers a read from this node's record, and reports whether it did.
+func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) bool {
+	v, ok := m.guess(now, core.NewGuardedKey(q.Guarded.Database, q.Key), out)
+	if ok {
+		result := core.Result{Code: core.CodeOK, Outcome: core.NotWritten, Guarded: &v, Unconfirmed: true}
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+	}
+	return ok
 }
 
 // formatOf returns the format that all members must read before a request can begin.
@@ -166,10 +179,15 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 		return
 	}
 	invariant.Check(!slices.Contains(r.asked, to), "a request asks each node once between two pauses")
+	tentative := to != m.config.Self && r.mayReadHere()
+	if tentative {
+		to = m.config.Self
+		r.triedHere = true
+	}
 	r.asked = append(r.asked, to)
 	if to == m.config.Self {
 		m.wakeAt(&r.ticket, r.Deadline)
-		m.propose(now, &proposal{Propose: r.message(), start: m.config.Start, deadline: r.Deadline, request: r}, out)
+		m.propose(now, &proposal{Propose: r.message(), start: m.config.Start, deadline: r.Deadline, request: r, tentative: tentative}, out)
 		return
 	}
 	c := m.contact(to)

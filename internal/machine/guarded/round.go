@@ -41,6 +41,8 @@ type proposal struct {
 	version  uint64
 	admitted bool // it has come before the present reservation
 	lastTry  bool // one of its rounds has failed for lack of space
+	// tentative says that it is a read of this node's client, and that another node is the key's proposer. It begins no whole round.
+	tentative bool
 }
 
 // isBackground reports whether background work waits for the proposal, and no client.
@@ -67,7 +69,10 @@ type rounds struct {
 	needsFullDisk bool
 	// prefetched says that a round has waited for this node's record already.
 	prefetched bool
+	short      shortRound
 
+	question    *core.Prepare  // the latest first question
+	known       []byte         // the state with the ballot question.Known
 	highest     core.Ballot    // the highest promise that this node knows
 	first, last core.Ballot    // of the present round, which proposes with the last one
 	found       *core.Prepared // the answer with the highest accepted ballot
@@ -179,7 +184,8 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 	}
 }
 
-// begin begins a round for all that waits, or ends if nothing does. Reads alone first try a single question.
+// begin begins a round for all that waits, or ends if nothing does. Reads alone first try a single question, and so do writes at
+// the first owner.
 func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
 	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
@@ -187,9 +193,15 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
+	r.short.running = false
 	r.waitedForRound(now)
 	r.selectWaiting(now, out)
+	onlyReads := mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() })
+	if !onlyReads || r.tries > 0 {
+		r.passOnTentative(now, out)
+	}
 	if len(r.waiting) == 0 {
+		r.keepOwnPromise(out)
 		m.end(&r.ticket)
 		delete(m.rounds, string(r.key.Data()))
 		return
@@ -198,31 +210,43 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		r.fail(now, core.CodeNotReady, out)
 		return
 	}
-	question := &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
-	onlyReads := mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() })
-	own, ready := r.loadOwn(onlyReads, out)
+	own, votes, ready := r.loadOwn(onlyReads, out)
 	if !ready {
 		return
 	}
-	if onlyReads {
-		question.Peeks = !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.Peeks })
-		r.step, r.running, r.waiting = reading, r.waiting, nil
-	} else {
-		lowest := m.firstBallot()
-		r.first = max(r.highest, own.highest(), m.promises[r.partition], lowest) + 1
-		r.last = r.first + core.Ballot(len(r.waiting)+spareVersions)
-		if r.last-lowest > renewAt {
-			m.need(now, question.Guard.Number+1)
-		}
-		if r.last.Guard() != lowest.Guard() {
-			r.fail(now, core.CodeNotReady, out)
-			return
-		}
-		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
-		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
-		question.Cleans = r.cleans(&own)
+	r.question = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
+	if m.view.Agreed >= core.FormatShortRounds {
+		r.question.Known, r.known = own.accepted, own.state
 	}
-	r.ask(now, question, len(own.state), out)
+	switch {
+	case onlyReads:
+		r.beginRead(now, &own, votes, out)
+	case !r.chooseBallots(now, &own):
+		r.fail(now, core.CodeNotReady, out)
+	case votes && r.mayBeShort(now, &own, out):
+		r.beginShort(now, &own, out)
+	default:
+		r.step = preparing
+		r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(&own)
+		r.ask(now, r.question, len(own.state), out)
+	}
+}
+
+// chooseBallots chooses the range of ballots of a round. It reports false if the guard has too few left.
+func (r *rounds) chooseBallots(now core.Now, own *vote) bool {
+	m := r.m
+	guard, lowest := m.view.Guard.Name.Number, m.firstBallot()
+	r.first = max(r.highest, own.highest(), m.promises[r.partition], lowest) + 1
+	r.last = r.first + core.Ballot(len(r.waiting)+spareVersions)
+	if r.last-lowest > renewAt {
+		m.need(now, guard+1)
+	}
+	if r.last.Guard() != lowest.Guard() {
+		return false
+	}
+	invariant.Check(r.first > own.highest() && r.first.Guard() == guard, "a ballot is above this node's promise, and begins with the number of the guard")
+	r.highest = r.last
+	return true
 }
 
 // cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
@@ -283,7 +307,11 @@ func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.O
 
 func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	v := r.find(e.From)
-	if v == nil || v.answer == granted {
+	if v == nil {
+		return
+	}
+	if v.answer == granted {
+		r.noteWitness(now, e, out)
 		return
 	}
 	r.waitedForVote(now, e.From)
@@ -294,16 +322,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		if r.step == accepting {
 			return // it answers another question
 		}
-		r.take(v, a.Granted, a.Disk, a.Promised)
-		if !a.Granted {
-			break
-		}
-		v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, headOf(a.State).began, a.Lived
-		v.full = a.Full
-		if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
-			r.found, r.next = a, headOf(a.State)
-			r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
-		}
+		r.takePrepared(v, a)
 	case *core.Accepted:
 		if r.step == reading || r.step == preparing {
 			return // it has no state, so it is no promise
@@ -311,7 +330,29 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		r.take(v, a.Granted, a.Disk, a.Promised)
 		v.began, v.lived = r.next.began, a.Lived
 	}
+	if r.short.running {
+		r.followShort(now, out)
+	}
 	r.settle(now, out)
+}
+
+// takePrepared takes an owner's answer to the first question.
+func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
+	r.take(v, a.Granted, a.Disk, a.Promised)
+	if !a.Granted {
+		return
+	}
+	state := a.State
+	if a.Accepted == r.question.Known && a.Accepted != 0 {
+		state = r.known
+	}
+	head := headOf(state)
+	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.began, a.Lived
+	v.full = a.Full
+	if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
+		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age}, head
+		r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
+	}
 }
 
 func (r *rounds) take(v *voter, yes bool, disk uint64, promised core.Ballot) {
@@ -328,6 +369,9 @@ func (r *rounds) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // settle goes on when the present question has a majority, or can get none.
 func (r *rounds) settle(now core.Now, out *core.Out) {
+	if r.needsSpares() {
+		r.askSpares(now, out)
+	}
 	switch won := r.hasWon(); {
 	case won && (r.step == accepting || !r.mayExpire(now)):
 		r.advance(now, out)
@@ -339,7 +383,12 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 }
 
 // hasWon reports whether the present question has the votes that the round needs.
-func (r *rounds) hasWon() bool { return r.majority(hasVoted) && !r.awaitsSpace() }
+func (r *rounds) hasWon() bool {
+	if r.short.running {
+		return r.majority(r.countsInShortRound)
+	}
+	return r.majority(hasVoted) && !r.awaitsSpace()
+}
 
 // advance ends a question that has a majority.
 func (r *rounds) advance(now core.Now, out *core.Out) {
@@ -350,33 +399,14 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 	case preparing:
 		r.execute(now, out)
 	case accepting:
+		if r.short.running {
+			r.m.counters.Short++
+		}
 		result := r.result(now)
 		r.m.eraseLater(now, r, out)
 		r.succeed(now, &result, out)
 	case pausing:
 	}
-}
-
-// endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.
-func (r *rounds) endRead(now core.Now, out *core.Out) {
-	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
-	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
-	if !r.majority(agrees) {
-		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
-		// the older state again.
-		r.begin(now, false, out)
-		return
-	}
-	if !r.decode(now, out) {
-		return
-	}
-	if r.agreesOnExpiry(now) {
-		// An expiry is decided like a write. A node with a slower clock could otherwise show the value after this
-		// read has shown it as expired.
-		r.begin(now, false, out)
-		return
-	}
-	r.succeed(now, new(r.result(now)), out)
 }
 
 // decode takes the state that was found as the next one. It ends all proposals if this node cannot judge it.
@@ -425,7 +455,11 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
 	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext(), UsesReserve: r.usesReserve()}
 	question.Lived, _ = r.ages()
-	r.ask(now, question, len(question.State), out)
+	if r.short.running {
+		r.askShort(now, question, out)
+	} else {
+		r.ask(now, question, len(question.State), out)
+	}
 }
 
 // apply executes a proposal on the next state, and reports whether it has used up a version.
@@ -500,6 +534,10 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	m := r.m
 	m.counters.Rounds++
 	for _, p := range r.running {
+		if r.next.hold != nil && p.tentative {
+			m.passOn(now, p, out)
+			continue
+		}
 		if r.next.hold != nil && p.needsValue() {
 			m.block(now, r.key).waitForHold(now, p, r.next.hold, r.holdAge(now), out)
 			continue
@@ -517,6 +555,7 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 	r.running = nil
 	r.tries = 0
 	r.needsFullDisk = false
+	r.short.failed = false
 	r.begin(now, true, out)
 }
 
@@ -552,6 +591,10 @@ func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
 // accepted them after all.
 func (r *rounds) retry(now core.Now, out *core.Out) {
 	r.waitedInVain(now)
+	if r.short.running {
+		r.fallBack(now, out)
+		return
+	}
 	code := r.obstacle()
 	if code == core.CodeStorageFull {
 		r.needsFullDisk = true
@@ -610,6 +653,9 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	case r.step == pausing:
 		r.waitedInVain(now)
 		r.begin(now, true, out)
+	case r.has(spare):
+		r.noteLatePeers()
+		r.askSpares(now, out)
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)
 	default:

@@ -126,6 +126,9 @@ func isLarger(next, stored *core.GuardedValue) bool {
 
 // hasSpace reports whether the owners that have promised, and whose disks are not full, are a majority.
 func (r *rounds) hasSpace() bool {
+	if r.short.running {
+		return true // this node has space, and no other owner accepts without it
+	}
 	return r.majority(func(v *voter) bool { return hasVoted(v) && !v.full })
 }
 

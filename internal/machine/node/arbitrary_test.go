@@ -389,6 +389,8 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 		c.forgeStep(guarded),
 		&core.Prepare{Guard: guard, Key: guarded, First: first, Last: first + core.Ballot(c.IntN(9))},
 		&core.Accept{Guard: guard, Key: guarded, Ballot: first, State: c.state()},
+		&core.Accept{Guard: guard, Key: guarded, First: first, Ballot: first + core.Ballot(c.IntN(9)), Base: first - 1, State: c.state()},
+		&core.Prepare{Guard: guard, Key: guarded, Known: first, OnlyUse: c.IntN(2) == 0},
 		&core.Erase{Guard: guard, Key: guarded, Ballot: first},
 		&core.Scan{Guard: guard, After: guarded},
 	)

@@ -22,7 +22,7 @@ import (
 // in. Otherwise a few records would keep messages with hundreds of others in memory.
 //
 // Evicted records move to packed. It may have an old record of a key that has an entry. So it is only read for keys
-// without an entry, and each key that loses its entry is replaced or removed there.
+// without an entry, and each key that loses its entry is replaced or removed there. It also has the records of guarded keys.
 type cache struct {
 	limit, size int            // bytes of the durable records (costOf); if limit is 0, none are kept
 	entryShare  int            // see maxEntryShare
@@ -33,6 +33,8 @@ type cache struct {
 	hits        uint64 // reads of durable records in the cache; reads of pending ones are not counted
 	misses      uint64
 	packed      packedCache
+	packedLimit int  // bytes that packed has in any case
+	lends       bool // packed has had a guarded key, so it also gets the bytes that the entries do not use
 }
 
 // cacheEntry is one record.
@@ -66,7 +68,7 @@ const (
 func newCache(limit, packedLimit, shards int) cache {
 	// More shards have smaller caches, which should still accept the same records.
 	entryShare := max(2, share.Of(maxEntryShare, shards))
-	return cache{limit: limit, entryShare: entryShare, index: make(map[string]int), packed: newPackedCache(packedLimit)}
+	return cache{limit: limit, entryShare: entryShare, index: make(map[string]int), packed: newPackedCache(packedLimit), packedLimit: packedLimit}
 }
 
 // costOf returns the memory that a record takes in the cache, in bytes.
@@ -226,9 +228,46 @@ func (c *cache) evict(except int) {
 		}
 		c.hand = (c.hand + 1) % len(c.entries)
 	}
+	c.fitPacked()
+}
+
+// fitPacked gives packed its present limit.
+func (c *cache) fitPacked() {
+	c.packed.limit = c.packedLimit
+	if c.lends {
+		c.packed.limit += max(0, c.limit-c.size)
+	}
+	c.packed.evict()
 }
 
 // counters returns the hits and misses since the start, and the size.
 func (c *cache) counters() core.CacheCounters {
 	return core.CacheCounters{Hits: c.hits, Misses: c.misses, Bytes: uint64(c.size + c.packed.size())}
+}
+
+// CachedRecord implements guarded.Cache.
+func (r *Replica) CachedRecord(key []byte) []byte {
+	c := &r.store.cache
+	value := c.packed.get(key)
+	if value == nil {
+		c.misses++
+	} else {
+		c.hits++
+	}
+	return value
+}
+
+// CachesRecord implements guarded.Cache.
+func (r *Replica) CachesRecord(key []byte) bool { return r.store.cache.packed.has(key) }
+
+// CacheRecord implements guarded.Cache.
+func (r *Replica) CacheRecord(key string, value []byte) {
+	c := &r.store.cache
+	if value == nil {
+		c.packed.remove(key)
+		return
+	}
+	c.lends = true
+	c.fitPacked()
+	c.packed.put(key, value)
 }

@@ -199,9 +199,8 @@ func (r *Replica) open(key core.Key, when indexing, out *core.Out) (_ *largeKey,
 
 // fitPacked takes the memory of the indexes from the packed caches of all shards.
 func (r *Replica) fitPacked() {
-	packed := &r.store.cache.packed
-	packed.limit = max(0, r.config.PackedBytes-r.store.large.meanSize())
-	packed.evict()
+	r.store.cache.packedLimit = max(0, r.config.PackedBytes-r.store.large.meanSize())
+	r.store.cache.fitPacked()
 }
 
 // newIndexed returns nil if the set cannot have an index.

@@ -69,6 +69,8 @@ const (
 
 	// FormatCaches lets owners erase the tombstones of a cache after seconds, for which all nodes must limit their transactions.
 	FormatCaches Format = 21
+	// FormatShortRounds adds rounds with one question, the ceilings of their proposers, and reads that ask only a majority.
+	FormatShortRounds = FormatCaches
 
 	// FormatNewest is the newest format that this node reads.
 	FormatNewest = FormatCaches

@@ -17,7 +17,7 @@ const (
 	MaxDatabase     = 15
 )
 
-// MaxGuardedBytes limits the value of a guarded key. Each change sends and stores all of it twice.
+// MaxGuardedBytes limits the value of a guarded key. Each change sends and stores all of it.
 const MaxGuardedBytes = 1 << 20
 
 // GuardedKey is a client's key in a database of guarded keys, in the format of a store key. It has the same position in
@@ -179,6 +179,9 @@ type Guarded struct {
 	Until time.Duration
 	// Peeks says that an OpGuardedGet does not count as a use of its key, so it does not keep a cache from evicting the key.
 	Peeks bool
+	// MayGuess says that an OpGuardedGet only prepares a conditional write. The node may then answer from its own record, and
+	// sets Result.Unconfirmed. That value may be outdated or undecided, and has no time left.
+	MayGuess bool
 	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result. So the list reads no key whose state is open,
 	// but includes it, with a meaningless value.
 	ForDelete bool

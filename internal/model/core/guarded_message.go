@@ -64,6 +64,11 @@ type (
 		Cleans bool
 		// Peeks says that the read is only for requests with Propose.Peeks.
 		Peeks bool
+		// Known is the ballot of a state that the sender has, so the answer omits it. It needs FormatShortRounds.
+		Known Ballot
+		// OnlyUse says that the sender has read the key of a cache without this owner, which counts the use and does not reply.
+		// It needs FormatShortRounds.
+		OnlyUse bool
 	}
 	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
 	Prepared struct {
@@ -87,6 +92,12 @@ type (
 		// UsesReserve says that a client's request has no majority without a full disk, which then stores the state in its
 		// reserve. It needs FormatLines.
 		UsesReserve bool
+
+		// First is 0 except in a short round, which needs FormatShortRounds. That round also asks for the promise of the ballots First
+		// to Ballot, which the sender has given. Base is the sender's accepted ballot, and Expired says that the TTL of that
+		// value is over by the sender's age.
+		First, Base Ballot
+		Expired     bool
 	}
 	// Accepted answers an Accept.
 	Accepted struct {

@@ -40,6 +40,8 @@ func (l Lag) Plus(o Lag) Lag {
 type GuardedCounters struct {
 	Rounds    uint64 // rounds that have ended with a result, reads included
 	Conflicts uint64 // tries that have lost against a higher ballot
+	Short     uint64 // rounds that have decided with one question
+	FellBack  uint64 // short rounds that have failed, and were repeated with two questions
 	Forwarded uint64 // requests that this node has passed to another one
 	Repeated  uint64 // times that it has asked a further node, because one has not answered
 	Copied    uint64 // keys that it has copied as a new owner
@@ -51,6 +53,7 @@ func (c GuardedCounters) Plus(o GuardedCounters) GuardedCounters {
 	return GuardedCounters{
 		Rounds: c.Rounds + o.Rounds, Conflicts: c.Conflicts + o.Conflicts, Forwarded: c.Forwarded + o.Forwarded,
 		Repeated: c.Repeated + o.Repeated, Copied: c.Copied + o.Copied, Erased: c.Erased + o.Erased,
+		Short: c.Short + o.Short, FellBack: c.FellBack + o.FellBack,
 	}
 }
 

@@ -198,7 +198,7 @@ type Result struct {
 	// Page is the result of OpList and OpRange. After an OpRestoreSlice that has failed, it has the sets that were sent.
 	Page *Page
 	// Unconfirmed is set after a get with Options.ForWrite, unless W owners have answered with all that it has found.
-	// UnconfirmedItems has the items of Page for which that is so.
+	// UnconfirmedItems has the items of Page for which that is so. For guarded keys, see Guarded.MayGuess.
 	Unconfirmed      bool
 	UnconfirmedItems []Item
 	// Number is the result of OpUpdate; see types.Result.

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func at(mono time.Duration) func() core.Now {
@@ -58,12 +59,12 @@ func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
 
 func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.runner.options.Do = func(q *core.Request, left time.Duration) core.Result {
+		l.runner.options.Backend = coretest.Backend(func(q *core.Request, left time.Duration) core.Result {
 			if q.Guarded.Write.Value.Expires != 0 {
 				return core.NotExecuted(core.CodeWrongClock)
 			}
 			return l.do(q, left)
-		}
+		})
 		var code core.Code
 		expiring := onekey.Transaction([]onekey.Command{parse("set a 1 ex 9"), parse("incr c")}, nil)
 		l.add("incr", "a b")

@@ -4,12 +4,12 @@
 // The commands that wait for a key run together, in the order of their arrival, with one write. So the clients of one node
 // never compete with each other.
 //
-// A Queue makes all decisions for one key, and the simulator runs it too. The Runner gives a key a Queue and a goroutine while
-// it has commands. They run on that goroutine, and never in an event loop.
+// A Queue makes all decisions for one key, and the simulator runs it too. The Runner gives a key a Queue while it has
+// commands. Quick commands run in the event loops. Scripts, transactions and large values get a goroutine.
 //
 // Each command takes effect at one moment between its arrival and its reply. If its batch is written, that is the moment
-// of the write, whose condition proves that the batch began with the right value. So a batch may begin with a guess. If
-// the batch changes nothing, it needs a value that was stored at some moment after the command had arrived.
+// of the write, whose condition proves that the batch began with the right value. So a batch may begin with a guess, such as the
+// node's own record. If the batch changes nothing, it needs a value that was stored at some moment after the command had arrived.
 //
 // Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
 // transaction.

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -18,6 +17,7 @@ type Job struct {
 	Seen       version.Clock   // in database 0: the writes that the job must find
 	Connection core.Connection // a request for several jobs runs in the turn of the first one
 	Patient    bool            // it waits while the node is overloaded
+	Quick      bool            // it takes little time with a small value, and Done takes little too, so an event loop may run both
 	Arrived    time.Duration   // Mono; Runner.Add sets it
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
@@ -27,6 +27,7 @@ type Job struct {
 	losses  uint32       // tries whose write has lost
 	refused bool         // it has shared a request that an overloaded node has refused
 	lap     lap          // the Runner sets it
+	run     *keyRun      // the same, if the job has one key
 
 	// The Scheduler sets these fields of a job with several keys.
 	serial        uint64      // grows with each job
@@ -34,18 +35,14 @@ type Job struct {
 	interruptions int         // how often one of its keys has stalled an attempt
 }
 
+// needsTimeLeft reports whether the reply may depend on how long the value lasts.
+func (j *Job) needsTimeLeft() bool { return j.ShowsTTL || j.Branches }
+
 func (j *Job) usesAny(keys map[*keyQueue]bool) bool {
 	return slices.ContainsFunc(j.queues, func(k *keyQueue) bool { return keys[k] })
 }
 
 func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
-
-// SortedKeys returns the keys of the job, in the order of their names.
-func (j *Job) SortedKeys() [][]byte {
-	keys := j.Keys()
-	slices.SortFunc(keys, bytes.Compare)
-	return keys
-}
 
 // Result is how a job has ended.
 type Result struct {

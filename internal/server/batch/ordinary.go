@@ -259,3 +259,6 @@ func (q *Ordinary) computeReplies(found *types.Snapshot) {
 		j.reply = onekey.Error(ErrReplyLost)
 	}
 }
+
+// isQuick implements queue. Database 0 has only transactions, conditions and scripts here.
+func (*Ordinary) isQuick() bool { return false }

@@ -19,6 +19,8 @@ type Queue struct {
 	known   *core.GuardedValue // what the key had at the latest request; nil: nothing is known
 	expires time.Duration      // Mono until which known lasts at least, if it has a time left
 	sent    request            // the latest one
+	// guessed says that known goes back to a guess, so its time left is not known.
+	guessed bool
 }
 
 // request is what a Queue remembers about a request.
@@ -33,6 +35,12 @@ type request struct {
 func NewQueue(l Limits, database uint8, key core.Key, random *rand.Rand) *Queue {
 	l.MaxBytes = min(l.MaxBytes, core.MaxGuardedBytes)
 	return &Queue{backlog: backlog{limits: l, key: key, random: random}, database: database}
+}
+
+// isQuick reports whether an event loop may call Next.
+func (q *Queue) isQuick() bool {
+	isSmall := len(q.jobs) <= maxQuickJobs && (q.known == nil || len(q.known.Data) <= maxQuickBytes)
+	return isSmall && !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Quick })
 }
 
 // Next ends the jobs that need no request. It returns the next request with its timeout, or nil if no job is left. It reads
@@ -75,6 +83,9 @@ func (q *Queue) start(now core.Now) (v core.GuardedValue, condition core.Conditi
 	case q.known == nil:
 		return v, core.IfMissing, first.If == core.IfMissing
 	case q.fresh == 0 && !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.ReadOnly }):
+		return v, 0, false
+	case q.guessed && slices.ContainsFunc(q.jobs, (*Job).needsTimeLeft):
+		// The owners promise that a value lasts for the time left that a reply shows. One owner's age is too little for that.
 		return v, 0, false
 	case !q.known.Exists():
 		return v, core.IfMissing, true
@@ -134,6 +145,7 @@ func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, t
 	if n == 0 {
 		r.Op = core.OpGuardedGet
 		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })
+		r.Guarded.MayGuess = q.known == nil && !q.jobs[0].ReadOnly && !slices.ContainsFunc(q.jobs, (*Job).needsTimeLeft)
 	}
 	return r, q.left(now, q.jobs[0])
 }
@@ -150,6 +162,11 @@ func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
 func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		return q.failRead(now, q.sent.arrived, r)
+	}
+	if r.Unconfirmed {
+		// The guess answers no job. It only gives the next write its condition.
+		q.known, q.guessed = r.Guarded, true
+		return 0
 	}
 	q.learn(r.Guarded)
 	return 0
@@ -186,4 +203,5 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 // learn takes the value that the latest request has found.
 func (q *Queue) learn(v *core.GuardedValue) {
 	q.known, q.fresh, q.expires = v, q.sent.arrived, q.sent.began+v.Left
+	q.guessed = false
 }

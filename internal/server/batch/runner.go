@@ -1,31 +1,43 @@
 package batch
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
+
+// Backend executes requests, like rules.Pipeline.
+type Backend interface {
+	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	Process()
+}
 
 // Options has the options of a Runner.
 type Options struct {
 	Limits
-	// Do executes a request, and returns after the timeout at the latest. It sets q.Arrived.
-	Do func(q *core.Request, timeout time.Duration) core.Result
-	// Stopped is closed when the node has stopped, and Do refuses all requests. It ends the pauses between tries.
-	Stopped <-chan struct{}
+	Backend    Backend
+	Tracer     rules.Tracer // nil: no traces
+	FirstOwner bool         // for core.Options
 }
 
-// Runner gives each key that has jobs a Queue and a goroutine, and each Across a goroutine. It is safe for concurrent use.
+// Runner gives each key that has jobs a Queue, and each Across a goroutine. A node has one for all interfaces. It is safe for
+// concurrent use.
 type Runner struct {
 	options Options
 	began   time.Time
-	running sync.WaitGroup
+	random  *rand.Rand
+	running sync.WaitGroup // counts the keys with jobs, and the goroutines of attempts
+	stopped chan struct{}
 
 	mu        sync.Mutex
-	waiting   map[name][]*Job // has an entry for each key with a goroutine
+	keys      map[name]*keyRun
 	scheduler *Scheduler
 }
 
@@ -35,14 +47,26 @@ type name struct {
 	key      string
 }
 
+// sharedSource is a rand.Source that is safe for concurrent use.
+type sharedSource struct{}
+
+func (sharedSource) Uint64() uint64 { return rand.Uint64() }
+
+func newRandom() *rand.Rand { return rand.New(sharedSource{}) }
+
 // New returns a Runner.
 func New(o Options) *Runner {
-	return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}, scheduler: NewScheduler(o.Limits, newRandom())}
+	random := newRandom()
+	return &Runner{
+		options: o, began: time.Now(), random: random, stopped: make(chan struct{}),
+		keys: map[name]*keyRun{}, scheduler: NewScheduler(o.Limits, random),
+	}
 }
 
-// Add starts jobs, whose keys must be valid. Jobs with the same keys take effect in the order in which they were added, and those of
-// one call can share a write. The caller limits their number.
-func (r *Runner) Add(jobs ...*Job) {
+// Add adds jobs, whose keys must be valid. Jobs with the same keys take effect in the order in which they were added, and those of
+// one call can share a write. The caller limits their number. Add ends no job, so the caller may hold any lock. It must pass
+// the result to Start or Go.
+func (r *Runner) Add(jobs ...*Job) (added Added) {
 	now := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,55 +77,69 @@ func (r *Runner) Add(jobs ...*Job) {
 			continue
 		}
 		n := name{j.Database, string(j.Key)}
-		earlier, hasGoroutine := r.waiting[n]
-		r.waiting[n] = append(earlier, j)
-		if !hasGoroutine {
-			r.running.Go(func() { r.run(n) })
+		k := r.keys[n]
+		if k == nil {
+			k = &keyRun{runner: r, name: n}
+			r.keys[n] = k
+			r.running.Add(1)
+			added = append(added, k)
 		}
+		k.arrived = append(k.arrived, j)
+	}
+	return added
+}
+
+// Added has keys that have got their first jobs, and do not run yet.
+type Added []*keyRun
+
+// Start starts the keys, and may end jobs. The caller must call Backend.Process afterwards.
+func (r *Runner) Start(added Added) {
+	for _, k := range added {
+		if f := k.start(); f != nil {
+			f.Flush()
+		}
+	}
+}
+
+// Go is Start for a caller that must not call Backend.Process, such as an event loop.
+func (r *Runner) Go(added Added) {
+	if len(added) > 0 {
+		r.running.Go(func() {
+			r.Start(added)
+			r.options.Backend.Process()
+		})
 	}
 }
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
 func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
-	_, reply := c.Apply(core.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, newRandom()))
+	_, reply := c.Apply(core.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, r.random))
 	return reply
 }
+
+// Stop ends the pauses between tries. Call it once, when the backend refuses all requests.
+func (r *Runner) Stop() { close(r.stopped) }
 
 // Wait waits until all jobs have ended.
 func (r *Runner) Wait() { r.running.Wait() }
 
-// queue is a Queue or an Ordinary.
-type queue interface {
-	Add(jobs ...*Job)
-	Len() int
-	Next(clock func() core.Now) (*core.Request, time.Duration)
-	Finish(now core.Now, r core.Result) time.Duration
+// prepare completes a request. It returns its whole timeout, and a function for its result that may be nil.
+func (r *Runner) prepare(q *core.Request, timeout time.Duration) (whole time.Duration, endTrace func(core.Result)) {
+	q.Options.FirstOwner = r.options.FirstOwner
+	if r.options.Tracer != nil {
+		q.Trace, endTrace = r.options.Tracer.Begin(context.Background(), q.Op, "", "")
+	}
+	return min(timeout+id.TransferTime(q.Size()), rules.MaxTimeout), endTrace
 }
 
-func (r *Runner) newQueue(n name) queue {
-	if n.database == 0 {
-		return NewOrdinary(r.options.Limits, core.NewKey(n.key), newRandom())
+// do executes a request. It does not end with a connection, because several may wait for it.
+func (r *Runner) do(q *core.Request, timeout time.Duration) core.Result {
+	timeout, endTrace := r.prepare(q, timeout)
+	result := r.options.Backend.Do(context.Background(), q, timeout)
+	if endTrace != nil {
+		endTrace(result)
 	}
-	return NewQueue(r.options.Limits, n.database, core.NewKey(n.key), newRandom())
-}
-
-// run executes the jobs of a key until there are none.
-func (r *Runner) run(n name) {
-	q := r.newQueue(n)
-	watch := newStopwatch(r.began, core.CauseQueue)
-	for r.take(n, q, watch) {
-		request, timeout := q.Next(r.now)
-		if request == nil {
-			continue
-		}
-		watch.sending(request)
-		result := r.options.Do(request, timeout)
-		watch.answered([]*core.Request{request}, result)
-		if pause := q.Finish(r.now(), result); pause > 0 {
-			r.pause(pause)
-			watch.paused(result.Code)
-		}
-	}
+	return result
 }
 
 // startAttempts gives each attempt a goroutine. waitedFor is what their jobs have waited for so far.
@@ -149,7 +187,7 @@ func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 func (r *Runner) pause(d time.Duration) {
 	select {
 	case <-time.After(d):
-	case <-r.options.Stopped:
+	case <-r.stopped:
 		// The next try fails at once, which ends its jobs.
 	}
 }
@@ -161,7 +199,7 @@ func (r *Runner) doAll(q *Across, requests []*core.Request, timeout time.Duratio
 	answered := make(chan int, len(requests))
 	for i, request := range requests {
 		r.running.Go(func() {
-			results[i] = r.options.Do(request, timeout)
+			results[i] = r.do(request, timeout)
 			answered <- i
 		})
 	}
@@ -180,23 +218,7 @@ func (r *Runner) doAll(q *Across, requests []*core.Request, timeout time.Duratio
 	return step.Results
 }
 
-// take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs. Then its goroutine must end.
-func (r *Runner) take(n name, q queue, watch *stopwatch) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	watch.start(r.waiting[n])
-	q.Add(r.waiting[n]...)
-	if q.Len() == 0 {
-		delete(r.waiting, n)
-		return false
-	}
-	r.waiting[n] = nil
-	return true
-}
-
 func (r *Runner) now() core.Now {
 	t := time.Now()
 	return core.Now{Mono: t.Sub(r.began), Wall: time.Duration(t.UnixNano())}
 }
-
-func newRandom() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }

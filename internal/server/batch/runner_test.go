@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 const (
@@ -26,11 +27,13 @@ const (
 // register is a guarded key with a Runner. It records requests and replies.
 type register struct {
 	runner *Runner
+	quick  bool // of its jobs
 
 	mu       sync.Mutex
 	value    core.GuardedValue
 	version  uint64
-	failures []core.Result // of the next requests; one without a code does not fail
+	guess    *core.GuardedValue // the record of the runner's node; nil: it is no owner
+	failures []core.Result      // of the next requests; one without a code does not fail
 	events   []string
 }
 
@@ -47,6 +50,10 @@ func (r *register) do(q *core.Request, left time.Duration) core.Result {
 func (r *register) execute(q *core.Request) (result core.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if q.Guarded.MayGuess && r.guess != nil {
+		r.events = append(r.events, "guess")
+		return core.Result{Code: core.CodeOK, Guarded: r.guess, Unconfirmed: true}
+	}
 	w, event := q.Guarded.Write, "read"
 	if q.Op == core.OpGuardedWrite {
 		event = fmt.Sprintf("write %q %s", w.Value.Data, []string{"always", "if missing", "if exists", fmt.Sprint("if ", w.Version)}[w.If])
@@ -88,7 +95,7 @@ func (r *register) replace(value string) {
 // add starts a command, and waits until the Runner waits. With the prefix "patient " the job is patient.
 func (r *register) add(command string) {
 	command, patient := strings.CutPrefix(command, "patient ")
-	r.runner.Add(&Job{Command: parse(command), Database: 1, Patient: patient, Done: func(result Result) {
+	added := r.runner.Add(&Job{Command: parse(command), Database: 1, Patient: patient, Quick: r.quick, Done: func(result Result) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		text := show(result.Reply)
@@ -97,6 +104,7 @@ func (r *register) add(command string) {
 		}
 		r.events = append(r.events, "→ "+text)
 	}})
+	r.runner.Start(added)
 	synctest.Wait()
 }
 
@@ -118,10 +126,16 @@ func show(r onekey.Reply) string {
 }
 
 func TestRequests(t *testing.T) {
+	t.Run("with a goroutine", func(t *testing.T) { testRequests(t, false) })
+	t.Run("without one", func(t *testing.T) { testRequests(t, true) })
+}
+
+func testRequests(t *testing.T, quick bool) {
+	t.Helper()
 	overloaded, late := core.NotExecuted(core.CodeOverloaded), core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
 	for _, tt := range []struct {
 		name     string
-		steps    string // commands, "other" with a value that another node writes, and "wait" with a time
+		steps    string // commands, "other" with a value that another node writes, "copy" for a guess, and "wait" with a time
 		failures []core.Result
 		want     string
 	}{
@@ -132,6 +146,14 @@ func TestRequests(t *testing.T) {
 		{
 			"commands that wait share a write", "incr k, incr k, get k, wait 15ms, incr k, incr k", nil,
 			`read, write "2" if missing, → 1, → 2, → 2, write "4" if 1, → 3, → 4`,
+		},
+		{"a right guess needs no read", "other 7, copy, incr k", nil, `guess, write "8" if 1, → 8`},
+		{"a wrong guess loses", "other 7, copy, other 1, incr k", nil, `guess, write "8" if 1, write "2" if 2 again, → 2`},
+		{"a guess answers no command", "copy, other a, del k", nil, `guess, read, write "" if 1, → 1`},
+		{"a read takes no guess", "copy, other a, get k", nil, `read, → a`},
+		{
+			"a guess has no time left", "other 7, copy, incr k, wait 5ms, ttl k", nil,
+			`guess, read, write "8" if 1, → 8, → -1`,
 		},
 		{"a loss needs no read", "incr k, other 7", nil, `read, write "1" if missing, write "8" if 1 again, → 8`},
 		{"a command does not get an earlier read", "get k, other b, get k, get k", nil, `read, → nil, read, → b, → b`},
@@ -162,12 +184,14 @@ func TestRequests(t *testing.T) {
 		},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			r := &register{failures: slices.Clone(tt.failures)}
-			r.runner = New(Options{Do: r.do, Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+			r := &register{failures: slices.Clone(tt.failures), quick: quick}
+			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 			for step := range strings.SplitSeq(tt.steps, ", ") {
 				switch verb, arg, _ := strings.Cut(step, " "); verb {
 				case "other":
 					r.replace(arg)
+				case "copy":
+					r.guess = new(r.value)
 				case "wait":
 					d, _ := time.ParseDuration(arg)
 					time.Sleep(d)
@@ -176,7 +200,7 @@ func TestRequests(t *testing.T) {
 				}
 			}
 			r.runner.Wait()
-			if got := strings.Join(r.events, ", "); got != tt.want || len(r.runner.waiting) > 0 {
+			if got := strings.Join(r.events, ", "); got != tt.want || len(r.runner.keys) > 0 {
 				t.Errorf("%s: %s\ngot  %s\nwant %s", tt.name, tt.steps, got, tt.want)
 			}
 		})
@@ -185,14 +209,13 @@ func TestRequests(t *testing.T) {
 
 func TestStopEndsThePauseBeforeARetry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		stopped := make(chan struct{})
 		r := &register{failures: []core.Result{core.NotExecuted(core.CodeOverloaded), core.NotExecuted(core.CodeStopped)}}
-		r.runner = New(Options{Do: r.do, Stopped: stopped, Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+		r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 		began := time.Now()
 		r.add("patient get k")
 		time.Sleep(trip)
 		synctest.Wait() // the pause has begun
-		close(stopped)
+		r.runner.Stop()
 		r.runner.Wait()
 		if took := time.Since(began); took != 2*trip {
 			t.Errorf("the job took %v, want only the %v of two requests: %q", took, 2*trip, r.events)

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -34,7 +35,7 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	bubble.Test(t, func(t *testing.T) {
 		l := &stepLog{steps: map[core.StepKind][]string{}, results: map[string]Result{}}
 		l.answer = func(string, *core.GuardedStep) core.Result { return core.Result{} }
-		l.runner = New(Options{Do: l.do, Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+		l.runner = New(Options{Backend: coretest.Backend(l.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 		test(t, l)
 		if n := len(l.runner.scheduler.keys); n > 0 {
 			t.Errorf("the scheduler remembers %d keys", n)
@@ -260,12 +261,12 @@ func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 func TestJobsOfAStalledKeyReturnInTheirOrder(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		recovers := time.Now().Add(timeout / 2)
-		l.runner.options.Do = func(q *core.Request, left time.Duration) core.Result {
+		l.runner.options.Backend = coretest.Backend(func(q *core.Request, left time.Duration) core.Result {
 			if q.Key.String() == "slow" {
 				time.Sleep(time.Until(recovers))
 			}
 			return l.do(q, left)
-		}
+		})
 		l.add("incr", "a slow", "a b slow", "a c")
 		time.Sleep(timeout / 3)
 		l.run("incr", "slow a", "a b")

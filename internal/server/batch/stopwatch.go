@@ -11,17 +11,19 @@ import (
 // because the first write may guess the value.
 const contendedLosses = 2
 
-// stopwatch adds up what the goroutine of a queue has spent its time on. All jobs in the queue wait for the same requests, so
-// the share of a job is the difference between two readings. Only that goroutine uses it.
+// stopwatch adds up what a queue has spent its time on. All jobs in the queue wait for the same requests, so
+// the share of a job is the difference between two readings.
 type stopwatch struct {
 	began  time.Time // Mono 0 of the Runner
 	timing core.Timing
 	peer   id.Node             // of the latest request that has mostly waited for one
-	keys   map[string]*traffic // of the keys of the queue that have had a request
+	keys   map[string]*traffic // of the keys of an attempt that have had a request; nil if the queue has one key
+	only   traffic             // of that key
 	// waitedFor is what jobs have waited for when they enter the queue.
 	waitedFor core.Cause
 }
 
+// newStopwatch returns the stopwatch of an attempt.
 func newStopwatch(began time.Time, waitedFor core.Cause) *stopwatch {
 	return &stopwatch{began: began, keys: map[string]*traffic{}, waitedFor: waitedFor}
 }
@@ -89,6 +91,9 @@ func (w *stopwatch) paused(after core.Code) {
 
 // trafficOf returns the traffic of a key.
 func (w *stopwatch) trafficOf(key []byte) *traffic {
+	if w.keys == nil {
+		return &w.only
+	}
 	t := w.keys[string(key)]
 	if t == nil {
 		t = &traffic{}

@@ -8,13 +8,15 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
 // Backend executes the requests that machines know.
 type Backend interface {
 	// Do is as in rules.Backend.
 	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	// Process is as in rules.Pipeline.
+	Process()
 	// Mono returns the time with which core.Request.BeginBy is compared.
 	Mono() time.Duration
 }
@@ -28,15 +30,8 @@ type Executor struct {
 	closed bool
 }
 
-// New returns an Executor. An addition to a guarded key ends after guardedTimeout, even if its request allows more.
-func New(b Backend, guardedTimeout time.Duration) *Executor {
-	return &Executor{backend: b, batches: batch.New(batch.Options{
-		Limits: batch.Limits{Timeout: guardedTimeout, MaxBytes: core.MaxGuardedBytes},
-		Do: func(q *core.Request, timeout time.Duration) core.Result {
-			return b.Do(context.Background(), q, timeout) // several callers may wait for it
-		},
-	})}
-}
+// New returns an Executor. An addition to a guarded key ends after the timeout of batches, even if its request allows more.
+func New(b Backend, batches *batch.Runner) *Executor { return &Executor{backend: b, batches: batches} }
 
 // Do executes any request, like rules.Backend. The result of an increment has the new number in Number.
 func (e *Executor) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
@@ -49,22 +44,26 @@ func (e *Executor) Do(ctx context.Context, q *core.Request, timeout time.Duratio
 	return e.hit(ctx, q, timeout)
 }
 
-// Close refuses further additions to guarded keys, and waits for the running ones.
+// Close refuses further additions to guarded keys.
 func (e *Executor) Close() {
 	e.mu.Lock()
 	e.closed = true
 	e.mu.Unlock()
-	e.batches.Wait()
 }
 
 // start starts a job, and reports false if the Executor is closed.
 func (e *Executor) start(j *batch.Job) bool {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !e.closed {
-		e.batches.Add(j)
+	if e.closed {
+		e.mu.Unlock()
+		return false
 	}
-	return !e.closed
+	added := e.batches.Add(j)
+	e.mu.Unlock()
+
+	e.batches.Start(added)
+	e.backend.Process()
+	return true
 }
 
 // sum adds an amount to the text of a key with a type. A missing key counts as 0.

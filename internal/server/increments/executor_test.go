@@ -1,7 +1,6 @@
 package increments
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"testing"
@@ -10,15 +9,20 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// backendFunc is a Backend whose clock shows an hour.
-type backendFunc func(q *core.Request) core.Result
+// backend is a Backend whose clock shows an hour.
+type backend struct{ coretest.Backend }
 
-func (f backendFunc) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result { return f(q) }
+func (backend) Mono() time.Duration { return time.Hour }
 
-func (backendFunc) Mono() time.Duration { return time.Hour }
+func newExecutor(do func(q *core.Request) core.Result) *Executor {
+	b := backend{func(q *core.Request, _ time.Duration) core.Result { return do(q) }}
+	return New(b, batch.New(batch.Options{Backend: b, Limits: batch.Limits{Timeout: time.Minute, MaxBytes: 100}}))
+}
 
 // slowKey is a guarded key whose requests with one operation wait until proceed is closed.
 type slowKey struct {
@@ -45,7 +49,7 @@ func guardedAdd() *core.Request {
 func TestAdditionsShareAWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := &slowKey{slow: core.OpGuardedGet, proceed: make(chan struct{})}
-		e := New(backendFunc(k.do), time.Minute)
+		e := newExecutor(k.do)
 		numbers := make([]int64, 3)
 		var callers sync.WaitGroup
 		for i := range numbers {
@@ -72,10 +76,10 @@ func TestOutcomeOfATimeout(t *testing.T) {
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
-			e := New(backendFunc(k.do), time.Minute)
+			e := newExecutor(k.do)
 			r := e.Do(t.Context(), guardedAdd(), time.Second)
 			close(k.proceed)
-			e.Close()
+			e.batches.Wait()
 			if r.Code != core.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
 				t.Errorf("with a slow %v: %v, %v, and the writes %q", c.slow, r.Code, r.Outcome, k.written)
 			}
@@ -85,7 +89,7 @@ func TestOutcomeOfATimeout(t *testing.T) {
 
 func TestAdditionsThatMustNotBegin(t *testing.T) {
 	k := new(slowKey)
-	e := New(backendFunc(k.do), time.Minute)
+	e := newExecutor(k.do)
 	q := guardedAdd()
 	q.BeginBy = time.Minute
 	late := e.Do(t.Context(), q, time.Minute)
@@ -105,12 +109,12 @@ func TestHitLeavesTheFirstOwnerOnlyForAWrongClock(t *testing.T) {
 		{core.NotExecuted(core.CodeOverloaded), core.CodeOverloaded},
 		{core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.CodeTimeout},
 	} {
-		e := New(backendFunc(func(q *core.Request) core.Result {
+		e := newExecutor(func(q *core.Request) core.Result {
 			if q.Options.FirstOwner {
 				return c.ofFirstOwner
 			}
 			return core.Result{Code: core.CodeOK, Found: new(types.Snapshot)}
-		}), time.Minute)
+		})
 		hit := &core.Request{Op: core.OpUpdate, Key: core.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
 		if r := e.Do(t.Context(), hit, time.Minute); r.Code != c.want {
 			t.Errorf("after %v at the first owner: %v, want %v", c.ofFirstOwner.Code, r.Code, c.want)

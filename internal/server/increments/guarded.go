@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -94,7 +94,7 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 
 	a := NewAddition(q)
 	done := make(chan batch.Result, 1)
-	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection}
+	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection, Quick: true}
 	job.Done = func(r batch.Result) {
 		r.Measured = job.Measure()
 		done <- r

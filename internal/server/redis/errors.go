@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )

@@ -1,15 +1,12 @@
 package redis
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -62,19 +59,6 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	}
 	table["flushdb"] = new(flushCommand())
 	return table
-}
-
-// do executes a request of a batch. It does not end with a connection, because several may wait for it.
-func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
-	ctx := context.Background()
-	q.Options.FirstOwner = s.LocalConditions
-	if s.Tracer != nil {
-		var end func(core.Result)
-		if q.Trace, end = s.Tracer.Begin(ctx, q.Op, "", ""); end != nil {
-			defer func() { end(r) }()
-		}
-	}
-	return s.Backend.Do(ctx, q, min(timeout+id.TransferTime(q.Size()), rules.MaxTimeout))
 }
 
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
@@ -155,7 +139,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	case cmd.Key != nil:
 		c.startJob(cmd, size, keep)
 	default:
-		keep(c.session.server.batches.ApplyWithoutKey(cmd))
+		keep(c.session.server.Batches.ApplyWithoutKey(cmd))
 		c.awaitTurnToPublish()
 		c.reserve(core.OpGuardedGet, int64(reply.Size()))
 	}
@@ -174,7 +158,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		return false
 	}
 	cmd.Apply = c.reserving(op, cmd.Apply)
-	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
+	c.addJob(&batch.Job{Command: cmd, Quick: c.isQuick(size)}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
 			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
 		} else {
@@ -190,6 +174,16 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	return true
 }
 
+// isQuick returns batch.Job.Quick for a job of the call that needs size bytes.
+func (c *call) isQuick(size int64) bool {
+	switch c.command.name {
+	case "srandmember", "zrandmember": // a negative count may repeat the members very often
+		return false
+	}
+	isPlain := c.effects == nil // scripts and transactions may take long, and publish messages when they end
+	return isPlain && size <= maxQuickJobBytes
+}
+
 // addJob starts a job after beginKey, and passes its result to done.
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
@@ -199,7 +193,7 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 		done(r)
 		c.endKey()
 		if c.end() {
-			c.session.Flush()
+			j.FlushSoon(c.session)
 		}
 	}
 	c.running.Add(1)
@@ -207,16 +201,17 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 }
 
 // runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.
+// The caller must call Process afterwards.
 func (t *session) runJobs() {
 	switch {
 	case len(t.jobs) == 0:
 	case t.server.isUnordered(t.jobs[0].Database): // then all are, because any other call waits for the unordered ones, and they for it
 		if t.keyOrder == nil {
-			t.keyOrder = newKeyOrder(t.server.batches)
+			t.keyOrder = newKeyOrder(t.server.Batches)
 		}
 		t.keyOrder.add(t.jobs)
 	default:
-		t.server.batches.Add(t.jobs...)
+		t.server.Batches.Start(t.server.Batches.Add(t.jobs...))
 	}
 	t.jobs = nil
 }

@@ -88,6 +88,9 @@ const (
 	// jobBytes is the memory that a command for a guarded key needs beside its arguments, with a part of a goroutine.
 	jobBytes = 2 << 10
 
+	// maxQuickJobBytes limits the memory of a command for a guarded key that an event loop applies.
+	maxQuickJobBytes = jobBytes + 8<<10
+
 	// maxTransactionBytes limits the memory of the commands in a transaction, and maxTransactionScripts the scripts among them.
 	// With guarded keys, the limit has space for onekey.MaxValuesBytes, and for three commands for each key.
 	maxTransactionBytes        = 4 << 20

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -40,7 +40,7 @@ func (s *faultyStore) draw(n int) int {
 	return s.random.IntN(n)
 }
 
-func (s *faultyStore) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (s *faultyStore) do(q *core.Request, _ time.Duration) core.Result {
 	time.Sleep(time.Duration(1 + s.draw(int(5*time.Millisecond))))
 	if s.draw(100) >= s.faultPercent {
 		return s.execute(q, false)
@@ -105,7 +105,7 @@ func (s *faultyStore) store(values map[string]core.GuardedValue) {
 
 // play sends operations without awaiting replies, and returns all replies. After an operation it pauses with a chance in percent.
 func (s *faultyStore) play(operations []operation, pausePercent int) string {
-	s.server.Backend = s
+	s.server.Batches = newBatches(coretest.Backend(s.do))
 	s.ask("SELECT 1", "+OK")
 	go func() {
 		var unsent strings.Builder
@@ -123,7 +123,7 @@ func (s *faultyStore) play(operations []operation, pausePercent int) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.server.batches.Wait()
+	s.server.Batches.Wait()
 	return string(replies)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"

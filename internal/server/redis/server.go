@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -32,6 +32,7 @@ type Peers interface {
 // Options has the options of a Server.
 type Options struct {
 	Backend     rules.Pipeline
+	Batches     *batch.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
 	Peers       Peers
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
@@ -61,7 +62,6 @@ type Server struct {
 	waits     orderWaits
 	broker    *pubsub.Broker
 	failover  *failover
-	batches   *batch.Runner
 	scripts   *script.Engine
 	needs     needs
 	conns     *frame.Server
@@ -92,7 +92,6 @@ func New(o Options) *Server {
 	s.stopped = ctx.Done()
 	s.catalogue = newCatalogue()
 	s.scripts = script.NewEngine(s.catalogue.specs)
-	s.batches = batch.New(batch.Options{Do: s.do, Stopped: s.stopped, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
 	s.conns = frame.NewAsyncServer(s.serve)
 	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
 	s.sentinelTable = newSentinelTable()
@@ -117,12 +116,11 @@ func (s *Server) Leave() {
 	}
 }
 
-// Close closes all connections and waits for their goroutines. The backend must have answered all requests.
+// Close closes all connections and waits for their goroutines. The backend must have answered all requests, and Batches must be stopped.
 func (s *Server) Close() {
 	s.stop()
 	s.conns.Close()
 	s.sentinelConns.Close()
-	s.batches.Wait()
 	s.broker.Close()
 	s.background.Wait()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -57,13 +58,17 @@ func (w waiter) Take(r *core.Reply) core.Flusher {
 	return nil
 }
 
+func newBatches(b batch.Backend) *batch.Runner {
+	return batch.New(batch.Options{Backend: b, Limits: batch.Limits{Timeout: time.Second, MaxBytes: 100}})
+}
+
 func withStepper(t *testing.T, test func(b *stepper)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *core.Request, 2*maxKeysAtOnce)}
 		b.server = New(Options{
-			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+			Backend: b, Batches: newBatches(b), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		t.Cleanup(b.server.broker.Close)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"

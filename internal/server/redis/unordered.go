@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
 // keyOrder passes the jobs of one connection to the runner, each when the earlier jobs with a common key allow it. It serves the
@@ -41,9 +41,9 @@ func newKeyOrder(runner *batch.Runner) *keyOrder {
 }
 
 // add takes the next jobs of the connection. It does not wait. The timeout of a job begins when the runner gets it.
+// The caller must call Process afterwards.
 func (o *keyOrder) add(jobs []*batch.Job) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
 	var joining []*batch.Job
 	for _, j := range jobs {
 		g := o.groupFor(j)
@@ -51,7 +51,9 @@ func (o *keyOrder) add(jobs []*batch.Job) {
 		done := j.Done
 		j.Done = func(r batch.Result) {
 			done(r) // first, so that the messages of a script are published before those of its followers
-			o.endJob(g)
+			if o.endJob(g) {
+				j.FlushSoon(o)
+			}
 		}
 		if g.started {
 			joining = append(joining, j)
@@ -59,8 +61,16 @@ func (o *keyOrder) add(jobs []*batch.Job) {
 			g.waiting = append(g.waiting, j)
 		}
 	}
-	o.runner.Add(joining...)
-	o.startGroups()
+	added := append(o.runner.Add(joining...), o.startGroups()...)
+	o.mu.Unlock()
+	o.runner.Start(added) // without the lock, because a job may end at once
+}
+
+// Flush implements core.Flusher. It starts the groups that have become unblocked.
+func (o *keyOrder) Flush() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.runner.Go(o.startGroups())
 }
 
 // groupFor returns the group that a job joins, which may be a new one.
@@ -97,27 +107,29 @@ func (o *keyOrder) canJoin(g *jobGroup, keys []databaseKey) bool {
 	return len(keys) == len(g.keys) && !slices.ContainsFunc(keys, hasOtherGroup)
 }
 
-// startGroups starts unblocked groups. The caller holds o.mu, so that no job that joins a group reaches the runner first.
-func (o *keyOrder) startGroups() {
+// startGroups adds unblocked groups to the runner. The caller holds o.mu, so that no job that joins a group reaches the runner first.
+func (o *keyOrder) startGroups() (added batch.Added) {
 	// Without the limit, a long pipeline would start more writes than the cluster completes within their timeout.
 	for len(o.unblocked) > 0 && o.runningKeys < maxKeysAtOnce {
 		g := o.unblocked[0]
 		o.unblocked[0] = nil
 		o.unblocked = o.unblocked[1:]
 		o.runningKeys += len(g.keys)
-		o.runner.Add(g.waiting...)
+		added = append(added, o.runner.Add(g.waiting...)...)
 		g.started = true
 		g.waiting = nil
 	}
+	return added
 }
 
-// endJob notes that a job has ended, with any result. The last job of a group lets the followers start.
-func (o *keyOrder) endJob(g *jobGroup) {
+// endJob notes that a job has ended, with any result. The last job of a group unblocks its followers. endJob reports whether
+// groups wait for Flush.
+func (o *keyOrder) endJob(g *jobGroup) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	g.open--
 	if g.open > 0 {
-		return
+		return false
 	}
 	for _, key := range g.keys {
 		if o.latest[key] == g {
@@ -131,5 +143,5 @@ func (o *keyOrder) endJob(g *jobGroup) {
 		}
 	}
 	o.runningKeys -= len(g.keys)
-	o.startGroups()
+	return len(o.unblocked) > 0
 }

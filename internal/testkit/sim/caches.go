@@ -53,7 +53,7 @@ func (g *guardedRun) noteEviction(e sent) {
 		g.stats.Delayed++
 	}
 	m, ok := e.envelope.Msg.(*core.Prepare)
-	if !ok {
+	if !ok || m.OnlyUse {
 		return
 	}
 	name, version := string(m.Key.Data()), e.loop.shard.Evicting(m.Key)

@@ -131,6 +131,10 @@ func guardedFormatOf(m core.Message) core.Format {
 		if m.Step != nil || m.Write != nil && (m.Write.Value.Time != 0 || sortedset.Is(m.Write.Value.Type, m.Write.Value.Data)) {
 			return core.FormatTransactions
 		}
+	case *core.Prepare:
+		if m.Known != 0 || m.OnlyUse {
+			return core.FormatShortRounds
+		}
 	case *core.Prepared:
 		if m.Full {
 			return core.FormatLines
@@ -144,6 +148,9 @@ func guardedFormatOf(m core.Message) core.Format {
 			return core.FormatLines
 		}
 	case *core.Accept:
+		if m.First != 0 {
+			return core.FormatShortRounds
+		}
 		if m.UsesReserve || guarded.HasLargeTransaction(m.State) {
 			return core.FormatLines
 		}

@@ -45,10 +45,10 @@ type GuardedStats struct {
 // String lists the counts.
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
-		"%d locks (%d after one had expired), %d renewals; %d rounds, %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
+		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
 		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
-		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
+		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
 		s.Evictions, s.Delayed)
 }
 

@@ -30,7 +30,8 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 	t.Helper()
 	for what, n := range map[string]uint64{
 		"reads": s.Reads, "lists": s.Lists, "wins": s.Won, "losses": s.Lost, "unknown outcomes that were accepted": s.TookEffect,
-		"refusals": s.Refused, "conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
+		"refusals": s.Refused, "short rounds": s.Work.Short, "short rounds that fell back": s.Work.FellBack,
+		"conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
 		"evictions": s.Evictions, "delayed writes": s.Delayed,
 		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )

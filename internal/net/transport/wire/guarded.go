@@ -42,11 +42,11 @@ func guardedSize(m core.Message) int {
 	case *core.Proposed:
 		return 2*flagBytes + fixedBytes + 2*varintBytes + guardedValueBytes + len(m.Value.Data)
 	case *core.Prepare:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + 3*flagBytes
 	case *core.Prepared:
 		return fixedBytes + 2*flagBytes + 4*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 2*flagBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return fixedBytes + flagBytes + 2*varintBytes
 	case *core.Erase:
@@ -80,7 +80,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
-			Cleans: m.Cleans, Peeks: m.Peeks,
+			Cleans: m.Cleans, Peeks: m.Peeks, Known: uint64(m.Known), OnlyUse: m.OnlyUse,
 		}}
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
@@ -90,7 +90,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
-			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve,
+			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
 		}}
 	case *core.Accepted:
 		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
@@ -269,8 +269,11 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 	}
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
-	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans, Peeks: in.Peeks}
-	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last))
+	out := &core.Prepare{
+		Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans, Peeks: in.Peeks,
+		Known: core.Ballot(in.Known), OnlyUse: in.OnlyUse,
+	}
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last, in.Known))
 }
 
 func prepared(in *dynamov1.Prepared) (core.Message, error) {
@@ -281,13 +284,16 @@ func prepared(in *dynamov1.Prepared) (core.Message, error) {
 }
 
 func accept(in *dynamov1.Accept) (core.Message, error) {
+	if in.First > in.Ballot {
+		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Ballot)
+	}
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
 	out := &core.Accept{
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
-		UsesReserve: in.UsesReserve,
+		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
 	}
-	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot), checkGuardedState(in.State))
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
 }
 
 func accepted(in *dynamov1.Accepted) (core.Message, error) {

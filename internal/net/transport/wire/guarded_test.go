@@ -109,9 +109,9 @@ func guardedSamples() []core.Message {
 			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
 		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
-		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true},
+		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},
-		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true},
+		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{

@@ -2,6 +2,7 @@ package onekey
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -38,6 +39,8 @@ type Command struct {
 	ReadOnly bool
 	// Peeks says that the command reads only whether the key exists, its type or its TTL. As in Redis, that is not a use of the key.
 	Peeks bool
+	// ShowsTTL says that the reply may depend on the time until the value expires.
+	ShowsTTL bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect
 	// and its reply do not depend on the value. With core.IfVersion it needs the value.
 	If core.Condition
@@ -117,5 +120,6 @@ func Transaction(commands []Command, watched Values) Command {
 		return replies
 	})
 	t.ReadOnly, t.Branches, t.Names = readOnly, branches, names
+	t.ShowsTTL = slices.ContainsFunc(commands, func(c Command) bool { return c.ShowsTTL })
 	return t
 }

@@ -94,7 +94,7 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	}
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: core.IfVersion, Versioned: s.Name == versionCommand,
-		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name),
+		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
 	}, ""
 }
 

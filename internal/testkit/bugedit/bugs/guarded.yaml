@@ -184,9 +184,9 @@
 - name: read-keys-not-held
   mistake: A transaction checks the guarded keys that it has only read, and does not hold them.
   edits:
-    - in: server/redis/batch.attempt.step
+    - in: server/batch.attempt.step
       start: if a.phase == holding && !a.writes(i) { return s }
-    - in: server/redis/batch.attempt.noteHolds
+    - in: server/batch.attempt.noteHolds
       condition: results[n].Outcome != core.NotWritten
       code: 'true'
 
@@ -199,7 +199,7 @@
 - name: receipt-dropped-early
   mistake: A receipt is dropped although a hold may not have ended.
   edits:
-    - in: server/redis/batch.Across.Finish
+    - in: server/batch.Across.Finish
       skip: a.cleanUpFailed =
 
 - name: held-value-expires
@@ -243,27 +243,27 @@
 - name: rerun-after-unknown
   mistake: A transaction runs again after its commit had an unknown outcome.
   edits:
-    - in: server/redis/batch.Across.giveUp
+    - in: server/batch.Across.giveUp
       after: a.enter(ended)
       code: return 0
 
 - name: shared-commit-rerun
   mistake: After a shared commit with an unknown outcome, the transactions without the last key run again.
   edits:
-    - in: server/redis/batch.Across.giveUp
+    - in: server/batch.Across.giveUp
       after: a.enter(ended)
       code: return q.failJobsWith(now, failedKeys, r)
 
 - name: first-keys-checked
   mistake: A large transaction that only reads replies after it has checked its first keys.
   edits:
-    - in: server/redis/batch.Across.proceed
+    - in: server/batch.Across.proceed
       start: if q.attempt.phase == checking { q.attempt.remaining = nil }
 
 - name: failed-install-forgotten
   mistake: A large transaction drops its receipt if it has ended its last holds.
   edits:
-    - in: server/redis/batch.Across.Finish
+    - in: server/batch.Across.Finish
       start: q.attempt.cleanUpFailed = false
 
 - name: large-before-format
@@ -282,7 +282,7 @@
 - name: commit-any-time
   mistake: A transaction may begin its commit at any time after its reads.
   edits:
-    - in: server/redis/batch.attempt.request
+    - in: server/batch.attempt.request
       skip: q.Guarded.Until = a.until
 
 - name: receipt-undecided
@@ -350,7 +350,7 @@
 - name: cache-checks-late
   mistake: A transaction that only reads may check a missing key of a cache after its tombstone can have been erased.
   edits:
-    - in: server/redis/batch.attempt.request
+    - in: server/batch.attempt.request
       skip: if a.phase == checking
 
 - name: cache-abort-erased

@@ -1,0 +1,188 @@
+package guarded
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// A read asks the spare owners if the chosen ones have not answered within spareFactor times the usual time, but at least
+	// minSpareDelay. That is how long a frozen owner delays reads, until they choose another one.
+	spareFactor   = 4
+	minSpareDelay = 3 * time.Millisecond
+)
+
+// mayReadHere reports whether this node should try to answer a request itself, before it asks the key's proposer.
+func (r *request) mayReadHere() bool {
+	m := r.m
+	// Only the proposer knows the reservations, so it gets all reads of transactions.
+	isPlainRead := r.Op == core.OpGuardedGet && r.Guarded.Step == nil
+	if !isPlainRead || r.triedHere || len(r.asked) > 0 || !m.asksOnlyMajority(r.partition) {
+		return false
+	}
+	running := m.rounds[string(r.key.Data())]
+	return running == nil || running.step == reading
+}
+
+// beginRead asks the single question of the waiting reads. If votes is false, own says nothing about this node's record.
+func (r *rounds) beginRead(now core.Now, own *vote, votes bool, out *core.Out) {
+	m := r.m
+	if votes && m.looksUnsettled(now, own) && r.passOnTentative(now, out) {
+		r.begin(now, true, out)
+		return
+	}
+	r.question.Peeks = !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.Peeks })
+	r.step, r.running, r.waiting = reading, r.waiting, nil
+	m.start(r)
+	m.listVoters(now, &r.poll, m.view.Guard.Live)
+	chosen := r.chooseReaders()
+	if chosen == nil {
+		r.askSpares(now, out)
+		r.settle(now, out)
+		return
+	}
+	var trip time.Duration
+	for _, v := range chosen {
+		peer, _ := m.view.Peer(v.node)
+		trip = max(trip, peer.Trip)
+		m.askVoter(now, &r.ticket, &r.poll, v, r.question, out)
+	}
+	r.readOwn(now, own, votes, out)
+	m.wakeAt(&r.ticket, now.Mono+min(max(spareFactor*m.usualRead, minSpareDelay), minPatience)+trip)
+	r.settle(now, out)
+}
+
+// looksUnsettled reports whether this node's record shows that a single question will probably not answer a read.
+func (m *Machine) looksUnsettled(now core.Now, own *vote) bool {
+	value := headOf(own.state).value
+	isBeingWritten := own.batch != 0 || own.promised > own.accepted
+	return isBeingWritten || holdIn(own.state) != nil || isExpired(&value, m.lived(now, &own.record), now.Wall)
+}
+
+// chooseReaders returns the peers that form a majority with this node, or nil if the read must ask all owners.
+func (r *rounds) chooseReaders() []*voter {
+	m := r.m
+	if r.tries > 0 || !m.asksOnlyMajority(r.partition) {
+		return nil
+	}
+	// Each node begins behind itself, so that the owners share the reads.
+	self := slices.IndexFunc(r.voters, func(v voter) bool { return v.node == m.config.Self })
+	peers := make([]*voter, 0, len(r.voters))
+	for i := 1; i < len(r.voters); i++ {
+		if v := &r.voters[(self+i)%len(r.voters)]; m.isAlive(v.node) && !m.contact(v.node).late {
+			peers = append(peers, v)
+		}
+	}
+	needed := r.guard.Live[0].Majority(r.partition) - 1
+	if len(peers) < needed {
+		return nil
+	}
+	slices.SortStableFunc(peers, func(a, b *voter) int {
+		x, _ := m.view.Peer(a.node)
+		y, _ := m.view.Peer(b.node)
+		return cmp.Compare(x.Trip, y.Trip)
+	})
+	return peers[:needed]
+}
+
+// readOwn adds this node's answer to a read.
+func (r *rounds) readOwn(now core.Now, own *vote, votes bool, out *core.Out) {
+	m := r.m
+	self := r.find(m.config.Self)
+	if isDurable := own.batch == 0; !votes || !isDurable {
+		// The answer to a message waits until the record is durable. After a power loss, only a minority might have the value
+		// otherwise, and the next read would miss it.
+		m.askVoter(now, &r.ticket, &r.poll, self, r.question, out)
+		return
+	}
+	r.takePrepared(self, m.describe(now, &own.record))
+	if !r.question.Peeks {
+		m.noteCacheRead(now, r.key, own.state)
+	}
+}
+
+// needsSpares reports whether the chosen owners cannot answer a read alone.
+func (r *rounds) needsSpares() bool {
+	// One owner's age does not decide on an expiry, so a further answer may be needed.
+	return r.has(spare) && (!r.majority(mayVote) || slices.ContainsFunc(r.voters, r.reportsExpiry))
+}
+
+// noteLatePeers lets the next reads avoid the peers that have not answered this one yet.
+func (r *rounds) noteLatePeers() {
+	for _, v := range r.voters {
+		if v.answer == awaited && v.node != r.m.config.Self {
+			r.m.contact(v.node).late = true
+		}
+	}
+}
+
+// askSpares asks the remaining owners for a read.
+func (r *rounds) askSpares(now core.Now, out *core.Out) {
+	m := r.m
+	m.wakeAt(&r.ticket, now.Mono+m.askSpares(now, &r.ticket, &r.poll, r.question, len(r.known), r.tries, out))
+}
+
+// endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.
+func (r *rounds) endRead(now core.Now, out *core.Out) {
+	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
+	r.m.usualRead += (min(now.Mono-r.asked, minPatience) - r.m.usualRead) / 16
+	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
+	if !r.majority(agrees) {
+		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
+		// the older state again.
+		r.begin(now, false, out)
+		return
+	}
+	if !r.decode(now, out) {
+		return
+	}
+	if r.agreesOnExpiry(now) {
+		// An expiry is decided like a write. A node with a slower clock could otherwise show the value after this
+		// read has shown it as expired.
+		r.begin(now, false, out)
+		return
+	}
+	r.reportUse(now, out)
+	r.succeed(now, new(r.result(now)), out)
+}
+
+// reportUse tells the owners that a read has not asked about the use of a cache's value. They would evict the hottest keys otherwise.
+func (r *rounds) reportUse(now core.Now, out *core.Out) {
+	m := r.m
+	if r.question.Peeks || !r.next.value.Exists() || m.evictorOf(r.key.Database()) == nil {
+		return
+	}
+	for _, v := range r.voters {
+		if v.answer == spare {
+			m.send(r.id, v.node, r.partition, now.Mono+peercall.AnswerTime, &core.Prepare{Guard: r.guard.Name, Key: r.key, OnlyUse: true}, out)
+		}
+	}
+}
+
+// passOnTentative passes the tentative reads on to the key's proposer, and reports whether there were any. A round of this node
+// would compete with its rounds.
+func (r *rounds) passOnTentative(now core.Now, out *core.Out) bool {
+	before := len(r.waiting)
+	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
+		if p.tentative {
+			r.m.passOn(now, p, out)
+		}
+		return p.tentative
+	})
+	return len(r.waiting) < before
+}
+
+func (m *Machine) passOn(now core.Now, p *proposal, out *core.Out) {
+	m.answer(now, p, core.Proposed{Code: core.CodeOverloaded, Again: true}, out)
+}
+
+// asksOnlyMajority reports whether reads of a partition ask this node and as few other owners as possible.
+func (m *Machine) asksOnlyMajority(p ring.Partition) bool {
+	return m.view.Agreed >= core.FormatShortRounds && m.hasStableVote() && m.view.Guard.Live[0].Owns(m.disk(), p)
+}

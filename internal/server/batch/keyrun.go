@@ -1,0 +1,180 @@
+package batch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// An event loop applies up to maxQuickJobs of one key, if its value has at most maxQuickBytes. The other requests of its shard
+// wait meanwhile.
+const (
+	maxQuickJobs  = 32
+	maxQuickBytes = 8 << 10
+)
+
+// queue is a Queue or an Ordinary.
+type queue interface {
+	Add(jobs ...*Job)
+	Len() int
+	Next(clock func() core.Now) (*core.Request, time.Duration)
+	Finish(now core.Now, r core.Result) time.Duration
+	isQuick() bool
+}
+
+// keyRun executes the jobs of a key until there are none. While they are quick, it needs no goroutine: it queues each request, and the
+// event loop that has the result takes the next step. Otherwise it gets a goroutine, and keeps it.
+type keyRun struct {
+	runner  *Runner
+	name    name
+	arrived []*Job // that the queue does not have yet; Runner.mu guards it
+
+	// The other fields belong to whoever takes the present step.
+	queue        queue
+	watch        stopwatch
+	hasGoroutine bool
+	request      *core.Request     // the queued one
+	endTrace     func(core.Result) // of that request; may be nil
+	flushers     flushers          // of the jobs that have ended in this step
+}
+
+// start takes the first step. The caller must flush the result, unless it is nil.
+func (k *keyRun) start() core.Flusher {
+	r := k.runner
+	if k.name.database == 0 {
+		k.queue = NewOrdinary(r.options.Limits, core.NewKey(k.name.key), r.random)
+	} else {
+		k.queue = NewQueue(r.options.Limits, k.name.database, core.NewKey(k.name.key), r.random)
+	}
+	k.watch = stopwatch{began: r.began, waitedFor: core.CauseQueue}
+	return k.step()
+}
+
+// step goes on until a request is queued, a goroutine has taken over, or no job is left. The caller must flush the result, unless
+// it is nil, and must not use k any more.
+func (k *keyRun) step() core.Flusher {
+	for k.take() {
+		if !k.queue.isQuick() {
+			return k.moveToGoroutine(func() {})
+		}
+		request, timeout := k.queue.Next(k.runner.now)
+		if request == nil {
+			continue
+		}
+		k.watch.sending(request)
+		k.request = request
+		timeout, k.endTrace = k.runner.prepare(request, timeout)
+		ended := k.flushers.take()
+		k.runner.options.Backend.Enqueue(request, timeout, k)
+		return ended
+	}
+	return k.flushers.take()
+}
+
+// Take implements core.ResultReceiver. The next request has the same shard, so the loop that calls it only queues that request.
+func (k *keyRun) Take(reply *core.Reply) core.Flusher {
+	if k.endTrace != nil {
+		k.endTrace(reply.Result)
+	}
+	if pause := k.finish(k.request, reply.Result); pause > 0 {
+		code := reply.Result.Code
+		return k.moveToGoroutine(func() { k.pause(pause, code) })
+	}
+	return k.step()
+}
+
+// moveToGoroutine starts a goroutine that calls first, and then runs the remaining jobs. Its result is like that of step.
+func (k *keyRun) moveToGoroutine(first func()) core.Flusher {
+	ended := k.flushers.take()
+	k.hasGoroutine = true
+	k.runner.running.Go(func() {
+		first()
+		k.run()
+	})
+	return ended
+}
+
+// run executes the jobs until there are none, and waits for each request.
+func (k *keyRun) run() {
+	for k.take() {
+		request, timeout := k.queue.Next(k.runner.now)
+		if request == nil {
+			continue
+		}
+		k.watch.sending(request)
+		result := k.runner.do(request, timeout)
+		if pause := k.finish(request, result); pause > 0 {
+			k.pause(pause, result.Code)
+		}
+	}
+}
+
+// finish passes a result to the queue, and returns the pause before the next request.
+func (k *keyRun) finish(request *core.Request, result core.Result) time.Duration {
+	k.watch.answered([]*core.Request{request}, result)
+	return k.queue.Finish(k.runner.now(), result)
+}
+
+func (k *keyRun) pause(d time.Duration, after core.Code) {
+	k.runner.pause(d)
+	k.watch.paused(after)
+}
+
+// take moves the jobs that have arrived to the queue. It returns false if the queue has no jobs. The run has then ended.
+func (k *keyRun) take() bool {
+	r := k.runner
+	r.mu.Lock()
+	arrived := k.arrived
+	k.arrived = nil
+	hasEnded := len(arrived)+k.queue.Len() == 0
+	if hasEnded {
+		delete(r.keys, k.name)
+	}
+	r.mu.Unlock()
+
+	if hasEnded {
+		r.running.Done()
+		return false
+	}
+	for _, j := range arrived {
+		j.run = k
+	}
+	k.watch.start(arrived)
+	k.queue.Add(arrived...)
+	return true
+}
+
+// FlushSoon flushes f after the present step, which may run in an event loop. So the jobs that end together share a flush. Only
+// Done may call it.
+func (j *Job) FlushSoon(f core.Flusher) {
+	switch k := j.run; {
+	case k == nil || k.hasGoroutine:
+		f.Flush()
+	case !slices.Contains(k.flushers, f):
+		k.flushers = append(k.flushers, f)
+	}
+}
+
+// flushers are flushed together.
+type flushers []core.Flusher
+
+// Flush implements core.Flusher.
+func (all *flushers) Flush() {
+	for _, f := range *all {
+		f.Flush()
+	}
+}
+
+// take removes all flushers, and returns them as one, or nil.
+func (all *flushers) take() core.Flusher {
+	taken := *all
+	*all = nil
+	switch len(taken) {
+	case 0:
+		return nil
+	case 1:
+		return taken[0]
+	}
+	return new(taken)
+}
