@@ -30,7 +30,8 @@ const (
 	overflowBackoff = 16
 )
 
-// keyFilter is a Bloom filter of all data keys that pebble has, so that the write of a new key needs no lookup in the memtables and tables.
+// keyFilter is a Bloom filter of all data keys and guarded keys that pebble has, so that the write of a new key needs no lookup in the
+// memtables and tables.
 //
 // A scan builds the filter when lookups of missing keys have cost as much as that scan will. The same rule replaces a filter
 // that has filled up with removed keys.
@@ -56,6 +57,17 @@ func newKeyFilter(db *pebble.DB, o Options) *keyFilter {
 	return &keyFilter{db: db, background: o.Background, words: max(1, int(bytes/8)), required: minMisses, due: make(chan struct{}, 1)}
 }
 
+// isFiltered reports whether a key is in one of the filteredRanges.
+func isFiltered(key []byte) bool { return core.IsDataKey(key) || core.IsGuardedKey(key) }
+
+// filteredRanges returns the ranges of the keys that a filter has.
+func filteredRanges() []core.KeyRange {
+	var data, guarded core.KeyRange
+	data.From, data.To = core.AllData()
+	guarded.From, guarded.To = core.GuardedRange(0, math.MaxUint64)
+	return []core.KeyRange{data, guarded}
+}
+
 // bitsOf returns the word of a key, and its four bits there.
 func (s *keySet) bitsOf(key []byte) (word *atomic.Uint64, mask uint64) {
 	hash := xxhash.Sum64(key)
@@ -68,13 +80,13 @@ func (s *keySet) add(key []byte) {
 	word.Or(mask)
 }
 
-// addBatch adds the data keys that a batch stores. s may be nil.
+// addBatch adds the keys that a batch stores. s may be nil.
 func (s *keySet) addBatch(batch iter.Seq[core.Write]) {
 	if s == nil {
 		return
 	}
 	for w := range batch {
-		if !w.Delete && core.IsDataKey(w.Key) {
+		if !w.Delete && isFiltered(w.Key) {
 			s.add(w.Key)
 		}
 	}
@@ -94,7 +106,7 @@ func (f *keyFilter) addDuring(batch iter.Seq[core.Write], write func()) {
 // excludes reports whether the store certainly lacks a key.
 func (f *keyFilter) excludes(key []byte) bool {
 	s := f.current.Load()
-	if s == nil || !s.complete.Load() || !core.IsDataKey(key) {
+	if s == nil || !s.complete.Load() || !isFiltered(key) {
 		return false
 	}
 	word, mask := s.bitsOf(key)
@@ -103,7 +115,7 @@ func (f *keyFilter) excludes(key []byte) bool {
 
 // countMiss counts a lookup that has not found its key.
 func (f *keyFilter) countMiss(key []byte) {
-	if core.IsDataKey(key) && f.misses.Add(1)%minMisses == 0 {
+	if isFiltered(key) && f.misses.Add(1)%minMisses == 0 {
 		select {
 		case f.due <- struct{}{}:
 		default:
@@ -113,9 +125,16 @@ func (f *keyFilter) countMiss(key []byte) {
 
 // build replaces the filter if that is worth a scan. After an error there is no filter.
 func (f *keyFilter) build(ctx context.Context) {
-	used, err := f.db.EstimateDiskUsage(core.AllData())
+	var used uint64
+	for _, r := range filteredRanges() {
+		bytes, err := f.db.EstimateDiskUsage(r.From, r.To)
+		if err != nil {
+			return
+		}
+		used += bytes
+	}
 	required := max(f.required, used/bytesPerMiss)
-	if err != nil || f.misses.Load() < required {
+	if f.misses.Load() < required {
 		return
 	}
 	s := &keySet{words: make([]atomic.Uint64, f.words)}
@@ -130,7 +149,7 @@ func (f *keyFilter) build(ctx context.Context) {
 	f.misses.Store(0)
 }
 
-// scan adds the stored data keys to a set, and reports whether it has added all of them.
+// scan adds the stored keys to a set, and reports whether it has added all of them.
 func (f *keyFilter) scan(ctx context.Context, s *keySet) bool {
 	defer f.background.Done()
 	free := keysPerWord * f.words
@@ -139,16 +158,18 @@ func (f *keyFilter) scan(ctx context.Context, s *keySet) bool {
 		free--
 		return true
 	}
-	for from, to := core.AllData(); from != nil; {
-		if !f.background.Step(scanStepBytes, ctx.Done()) {
-			return false
-		}
-		stored, err := f.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
-		if err != nil {
-			return false
-		}
-		if from, err = scanWithin(core.Limit{Keys: math.MaxInt, Bytes: scanStepBytes}, stored, nil, add); err != nil || free < 0 {
-			return false
+	for _, r := range filteredRanges() {
+		for from := r.From; from != nil; {
+			if !f.background.Step(scanStepBytes, ctx.Done()) {
+				return false
+			}
+			stored, err := f.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: r.To})
+			if err != nil {
+				return false
+			}
+			if from, err = scanWithin(core.Limit{Keys: math.MaxInt, Bytes: scanStepBytes}, stored, nil, add); err != nil || free < 0 {
+				return false
+			}
 		}
 	}
 	return true

@@ -61,9 +61,22 @@ func (f *filtered) step() bool {
 	}
 }
 
+// scan lets a scan take all its steps, and reports whether one was running.
+func (f *filtered) scan() (ran bool) {
+	for f.step() {
+		ran = true
+	}
+	return ran
+}
+
 func recordsOf(name string, keys, valueBytes int) (batch []core.Write) {
 	for i := range keys {
-		batch = append(batch, core.Write{Key: core.NewKey(fmt.Append(nil, name, i)).Data(), Value: make([]byte, valueBytes)})
+		key := core.NewKey(fmt.Append(nil, name, i))
+		storeKey := key.Data()
+		if i%2 == 1 {
+			storeKey = core.NewGuardedKey(1, key).Data()
+		}
+		batch = append(batch, core.Write{Key: storeKey, Value: make([]byte, valueBytes)})
 	}
 	return batch
 }
@@ -124,7 +137,7 @@ func TestKeyFilterIsBuiltDuringACommit(t *testing.T) {
 		batch := recordsOf("new", 10, 1)
 		f.filter.addDuring(slices.Values(batch), func() {
 			f.getMissing()
-			f.step()
+			f.scan()
 			if _, err := f.apply(batch, core.NoSync); err != nil {
 				f.t.Fatal(err)
 			}
@@ -137,14 +150,14 @@ func TestKeyFilterIsBuiltDuringACommit(t *testing.T) {
 func TestKeyFilterDropsRemovedKeys(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
 		f.getMissing()
-		f.step()
+		f.scan()
 		removed := f.store(recordsOf("missing", minMisses, 1), core.NoSync)
 		for i := range removed {
 			removed[i] = core.Write{Key: removed[i].Key, Delete: true}
 		}
 		f.store(removed, core.NoSync)
 		f.getMissing()
-		f.step()
+		f.scan()
 		f.wantFewLookups()
 	})
 }
@@ -153,7 +166,7 @@ func TestKeysThatDoNotFitNeedNoFilter(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
 		all := f.store(recordsOf("old", filteredKeys+1, 1), core.NoSync)
 		f.getMissing()
-		if !f.step() || f.filter.current.Load() != nil {
+		if !f.scan() || f.filter.current.Load() != nil {
 			f.t.Error("want a scan that leaves no filter")
 		}
 		f.get(all, nil)

@@ -358,3 +358,86 @@
   edits:
     - in: machine/guarded.state.abort
       start: if s.stamp != expected { return }
+
+- name: short-promise-ignored
+  mistake: The proposer of a short round votes for lower ballots of other nodes.
+  edits:
+    - in: machine/guarded.Machine.promisedInMemory
+      start: return 0
+
+- name: short-promise-ends
+  mistake: The proposer of a short round forgets its promise when no request waits any more.
+  edits:
+    - in: machine/guarded.rounds.keepOwnPromise
+      start: return
+
+- name: short-no-ceiling
+  mistake: A restarted owner ignores its ceiling.
+  edits:
+    - in: machine/guarded.records.tenure
+      skip: t.forgotten =
+
+- name: short-volatile-ceiling
+  mistake: A short round begins before its ceiling is durable.
+  edits:
+    - in: machine/guarded.rounds.isBelowCeiling
+      after: isDurable :=
+      code: isDurable = true
+
+- name: short-no-base
+  mistake: An owner accepts a short round whose proposer has missed its state.
+  edits:
+    - in: machine/guarded.Machine.agreesWithShortRound
+      skip: if v.accepted >
+
+- name: short-same-ballot
+  mistake: An owner accepts a short round with ballots that it has promised already.
+  edits:
+    - in: machine/guarded.Machine.agreesWithShortRound
+      skip: if q.First <=
+
+- name: short-proposer-first
+  mistake: The proposer accepts its short round before any other owner.
+  edits:
+    - in: machine/guarded.rounds.followShort
+      after: peer :=
+      code: if peer == "" && !s.askedSelf { peer = m.config.Self }
+
+- name: short-same-range
+  mistake: A round that repeats a short one uses the same ballots.
+  edits:
+    - in: machine/guarded.rounds.fallBack
+      start: r.highest, r.short.promised, r.m.promises[r.partition] = 0, 0, r.first-1
+
+- name: short-five-owners
+  mistake: Rounds are short although two owners are no majority.
+  edits:
+    - in: machine/guarded.rounds.leadsHealthyOwners
+      condition: len(owners) != shortOwners
+      code: len(owners) < shortOwners
+
+- name: short-vote-unheard
+  mistake: The proposer's vote decides a short round before a peer has heard its number.
+  edits:
+    - in: machine/guarded.rounds.countsInShortRound
+      start: return hasVoted(v)
+
+- name: short-one-age
+  mistake: In a short round, a value expires by the proposer's age alone.
+  edits:
+    - in: machine/guarded.Machine.agreesWithShortRound
+      before: return q.Expired
+      code: return true
+
+- name: read-own-volatile
+  mistake: A read counts the node's own record before it is durable.
+  edits:
+    - in: machine/guarded.rounds.readOwn
+      start: own.batch = 0
+
+- name: guess-answers
+  mistake: A command that changes nothing gets its reply from the node's own record.
+  search: {plans: guarded, seeds: 20, checkers: [linearizable]}
+  edits:
+    - in: server/batch.Queue.finishRead
+      skip: if r.Unconfirmed
