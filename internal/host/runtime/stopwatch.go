@@ -66,8 +66,17 @@ func (l *loop) chargePrefetches(now time.Duration) {
 	l.shard.WorkedOutside(now, took, admission.Urgent)
 }
 
-// Compressed counts the time for which a server has compressed a page of a backup. The next pages of its shard wait for it.
+// Compressed counts the time for which a server has compressed a piece of a backup. The next pages of its shard wait for it.
+// While the node has clients, the caller rests too.
 func (r *Runtime) Compressed(p ring.Partition, took time.Duration) {
 	l := r.shards[int(p)%len(r.shards)]
 	l.do(func(now core.Now, _ *core.Out) { l.shard.WorkedOutside(now.Mono, took, admission.Compressing) })
+
+	// Several blocks are often complete at the same time. Without a rest, they would take all cores for as long as a block needs.
+	if b := r.view.Load().Budget; b != nil && b.TimeShare > 0 {
+		select {
+		case <-time.After(min(time.Duration(float64(took)*(1/b.TimeShare-1)), admission.MaxPause)):
+		case <-r.stop:
+		}
+	}
 }

@@ -107,7 +107,14 @@ func Digest(set version.Siblings, at int64) uint64 {
 func (c *Codec) AppendBlock(b []byte, block *Block) []byte {
 	sizes := block.sizes()
 	kind := block.kind()
-	keys, values := appendName(make([]byte, 0, sizes[0]), kind, block.Through), make([]byte, 0, sizes[1])
+	keys := appendName(make([]byte, 0, sizes[0]), kind, block.Through)
+	memory, _ := c.values.Get().(*[]byte) // a buffer for each block would make the garbage collector run twice as often
+	if memory == nil {
+		memory = new([]byte)
+	}
+	defer c.values.Put(memory)
+	*memory = slices.Grow((*memory)[:0], sizes[1])
+	values := *memory
 	var all []byte // the types of all values
 	for i := range block.Records {
 		r := &block.Records[i]

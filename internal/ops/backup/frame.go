@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
@@ -172,7 +175,13 @@ func (f *frame) section(i int) []byte {
 type Codec struct {
 	in  *zstd.Encoder
 	out *zstd.Decoder
+	// afterPiece, unless it is nil, gets the time of each piece of a partition that was compressed. It may wait.
+	afterPiece func(ring.Partition, time.Duration)
+	values     sync.Pool // of *[]byte, for the second section of a block
 }
+
+// pieceBytes is how much of a section is compressed in one step, which takes about a millisecond.
+const pieceBytes = 128 << 10
 
 // NewCodec returns a Codec that refuses sections of more than limit bytes.
 func NewCodec(limit int) *Codec {
@@ -187,13 +196,26 @@ func NewCodec(limit int) *Codec {
 	return &Codec{in: in, out: out}
 }
 
+// NewPacedCodec is NewCodec for a node, which calls afterPiece between its steps of compressing, so that clients are not delayed.
+func NewPacedCodec(limit int, afterPiece func(ring.Partition, time.Duration)) *Codec {
+	c := NewCodec(limit)
+	c.afterPiece = afterPiece
+	return c
+}
+
 // appendFrame appends a frame with these sections.
 func (c *Codec) appendFrame(b []byte, k kind, p ring.Partition, sections [2][]byte) []byte {
 	h, start := header{kind: k, partition: p}, len(b)
 	b = append(b, make([]byte, headerBytes)...)
 	for i, section := range sections {
 		at := len(b)
-		b = c.in.EncodeAll(section, b)
+		for piece := range slices.Chunk(section, pieceBytes) { // decoders join the Zstandard frames
+			began := time.Now()
+			b = c.in.EncodeAll(piece, b)
+			if c.afterPiece != nil {
+				c.afterPiece(p, time.Since(began))
+			}
+		}
 		h.sizes[i], h.sums[i] = uint32(len(b)-at), xxhash.Sum64(b[at:])
 	}
 	h.append(b[:start])

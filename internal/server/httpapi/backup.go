@@ -52,6 +52,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	reader := dump.NewReader(s.Backend, s.Limits, *q)
 	access := s.accessTo(r, q.Prefix)
+	memory, _ := s.frames.Get().(*[]byte)
+	if memory == nil {
+		memory = new([]byte)
+	}
+	defer s.frames.Put(memory)
 	for blocks := 0; ; blocks++ {
 		block, result := reader.Next(ctx)
 		if err := access(r.Context()); err != nil {
@@ -80,7 +85,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 			}
 			w.Header().Set(backup.PartialHeader, "true")
 		}
-		frame := s.compress(block)
+		*memory = s.codec.AppendBlock((*memory)[:0], block)
+		frame := *memory
 		if blocks == 0 {
 			w.Header()["Content-Type"] = s.anything
 			s.writeHeader(w, http.StatusOK)
@@ -203,14 +209,4 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block
 		return nil, rules.Invalidf("%d bytes follow the block in the body; send one block", in.Len())
 	}
 	return block, nil
-}
-
-// compress returns the frame of a block.
-func (s *Server) compress(block *backup.Block) []byte {
-	began := time.Now()
-	frame := s.codec.AppendBlock(nil, block)
-	if s.Compressed != nil {
-		s.Compressed(block.Partition, time.Since(began))
-	}
-	return frame
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,7 @@ type Options struct {
 	Limits  rules.Limits
 	// Uncounted executes the requests that dynamo top leaves out. nil means Backend.
 	Uncounted rules.Backend
-	// Compressed, if not nil, gets the time that each block of a backup has taken, so that the node can slow the backup down.
+	// Compressed, if not nil, gets the time of each step of compressing a backup. It may wait, to slow the backup down.
 	Compressed func(ring.Partition, time.Duration)
 	// Watches runs the watches and the reads that wait.
 	Watches *rules.Watches
@@ -115,6 +116,7 @@ type Server struct {
 	progressAsks, overviews, sizeReports *semaphore.Weighted
 
 	codec               *backup.Codec
+	frames              sync.Pool           // of *[]byte, for the frames of backups
 	transfers, restores *semaphore.Weighted // see maxTransfers
 	restoreTurns        restore.Turns
 	audit               auditlog.Transfers
@@ -149,7 +151,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
-		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
+		codec: backup.NewPacedCodec(maxTransferBytes, o.Compressed), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		restoreTurns: restore.NewTurns(),
 		anything:     []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
 		running: semaphore.NewWeighted(math.MaxInt64), overviews: semaphore.NewWeighted(maxOverviews), sizeReports: semaphore.NewWeighted(maxSizeReports),
