@@ -20,6 +20,8 @@ type listing struct {
 	items      []core.GuardedItem // of the result; those without a value are left out at the end
 	reads      int                // that have not ended
 	awaitsRest bool               // a majority has answered the scan, and the other owners get a moment
+	// asksFew says that the scan has asked only a majority, and only this node for values. If they disagree, the next one asks all owners.
+	asksFew bool
 }
 
 // list starts an OpGuardedList.
@@ -48,6 +50,9 @@ func (l *listing) wake(now core.Now, out *core.Out) {
 		l.collect(now, l.merged(), out)
 		return
 	}
+	if l.asksFew {
+		l.m.noteLatePeers(&l.poll)
+	}
 	l.scan(now, out)
 }
 
@@ -58,6 +63,7 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 	l.reset(q.Guarded.After)
 	l.items = nil
 	l.reads = 0
+	l.asksFew = false
 	switch g := m.view.Guard; {
 	case now.Mono >= q.Deadline:
 		l.end(core.Result{Code: core.CodeTimeout}, out)
@@ -68,10 +74,48 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 		m.wakeAt(&l.ticket, min(now.Mono+lastPause, q.Deadline))
 	default:
 		question := &core.Scan{Guard: g.Name, After: l.after, Database: q.Guarded.Database, ListOptions: q.List.Bounded()}
-		wait := m.ask(now, &l.ticket, &l.poll, g.Live, question, core.MaxListBytes, l.tries, out)
-		m.wakeAt(&l.ticket, min(now.Mono+wait, q.Deadline))
+		m.listVoters(now, &l.poll, g.Live)
+		if l.asksFew = l.tries == 0 && l.askFew(now, question, out); !l.asksFew {
+			m.askSpares(now, &l.ticket, &l.poll, question, out)
+		}
+		m.wakeAt(&l.ticket, min(now.Mono+m.timeFor(&l.poll, core.MaxListBytes, l.tries), q.Deadline))
 		l.tries++
 	}
+}
+
+// askFew asks this node and as few peers as possible, and reports whether it did.
+func (l *listing) askFew(now core.Now, question *core.Scan, out *core.Out) bool {
+	peers, ok := l.m.chooseReaders(&l.poll)
+	if !ok {
+		return false
+	}
+	l.m.askVoter(now, &l.ticket, &l.poll, l.find(l.m.config.Self), question, out)
+	forPeers := *question
+	forPeers.ListOptions = question.WithoutData()
+	for _, v := range peers {
+		l.m.askVoter(now, &l.ticket, &l.poll, v, &forPeers, out)
+	}
+	return true
+}
+
+// settleFew is settle while asksFew is set.
+func (l *listing) settleFew(now core.Now, out *core.Out) {
+	if !l.majority(mayVote) {
+		l.scan(now, out)
+		return
+	}
+	if l.has(awaited) {
+		return
+	}
+	states := l.merged()
+	if slices.ContainsFunc(states, l.isUndecided) {
+		l.scan(now, out)
+		return
+	}
+	for i := range states {
+		states[i].State = l.stateAt(l.m.config.Self, states[i].Key).State // a peer's state has no data
+	}
+	l.collect(now, states, out)
 }
 
 // askForGuard asks for the first guard. Only the first datacentre decides on it, and hears of the need by a read of any key.
@@ -88,6 +132,8 @@ func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 
 func (l *listing) settle(now core.Now, out *core.Out) {
 	switch {
+	case l.asksFew:
+		l.settleFew(now, out)
 	case l.majority(hasVoted):
 		l.collectOrWait(now, out)
 	case l.obstacle() != core.CodeOK:
@@ -112,6 +158,7 @@ func (l *listing) collectOrWait(now core.Now, out *core.Out) {
 // collect takes the items from the newest states, and starts the reads.
 func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.Out) {
 	l.awaitsRest = false
+	l.asksFew = false
 	l.m.start(l) // further answers of owners do not count
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
 	for _, s := range states {

@@ -47,7 +47,8 @@ const (
 // ask sends a question to the owners in some groups that are not dead. It returns how long they have for their answers.
 func (m *Machine) ask(now core.Now, t *ticket, p *poll, groups []*decision.Group, question core.Message, bytes, tries int, out *core.Out) time.Duration {
 	m.listVoters(now, p, groups)
-	return m.askSpares(now, t, p, question, bytes, tries, out)
+	m.askSpares(now, t, p, question, out)
+	return m.timeFor(p, bytes, tries)
 }
 
 // listVoters begins a poll of the owners in some groups. Each is spare or unreachable.
@@ -68,14 +69,19 @@ func (m *Machine) listVoters(now core.Now, p *poll, groups []*decision.Group) {
 	}
 }
 
-// askSpares is ask for the voters that are spare.
-func (m *Machine) askSpares(now core.Now, t *ticket, p *poll, question core.Message, bytes, tries int, out *core.Out) time.Duration {
-	var trip time.Duration
+// askSpares sends a question to the voters that are spare.
+func (m *Machine) askSpares(now core.Now, t *ticket, p *poll, question core.Message, out *core.Out) {
 	for i := range p.voters {
-		v := &p.voters[i]
-		if v.answer == spare {
+		if v := &p.voters[i]; v.answer == spare {
 			m.askVoter(now, t, p, v, question, out)
 		}
+	}
+}
+
+// timeFor returns how long the awaited voters have for their answers to a question with so many bytes.
+func (m *Machine) timeFor(p *poll, bytes, tries int) time.Duration {
+	var trip time.Duration
+	for _, v := range p.voters {
 		if v.answer == awaited {
 			peer, _ := m.view.Peer(v.node)
 			trip = max(trip, peer.Trip)

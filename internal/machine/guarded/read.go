@@ -41,8 +41,8 @@ func (r *rounds) beginRead(now core.Now, own *vote, votes bool, out *core.Out) {
 	r.step, r.running, r.waiting = reading, r.waiting, nil
 	m.start(r)
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
-	chosen := r.chooseReaders()
-	if chosen == nil {
+	chosen, ok := m.chooseReaders(&r.poll)
+	if !ok || r.tries > 0 {
 		r.askSpares(now, out)
 		r.settle(now, out)
 		return
@@ -65,30 +65,29 @@ func (m *Machine) looksUnsettled(now core.Now, own *vote) bool {
 	return isBeingWritten || holdIn(own.state) != nil || isExpired(&value, m.lived(now, &own.record), now.Wall)
 }
 
-// chooseReaders returns the peers that form a majority with this node, or nil if the read must ask all owners.
-func (r *rounds) chooseReaders() []*voter {
-	m := r.m
-	if r.tries > 0 || !m.asksOnlyMajority(r.partition) {
-		return nil
+// chooseReaders returns the peers that form a majority with this node. ok is false if a read must ask all owners.
+func (m *Machine) chooseReaders(p *poll) (peers []*voter, ok bool) {
+	if !m.asksOnlyMajority(p.partition) {
+		return nil, false
 	}
 	// Each node begins behind itself, so that the owners share the reads.
-	self := slices.IndexFunc(r.voters, func(v voter) bool { return v.node == m.config.Self })
-	peers := make([]*voter, 0, len(r.voters))
-	for i := 1; i < len(r.voters); i++ {
-		if v := &r.voters[(self+i)%len(r.voters)]; m.isAlive(v.node) && !m.contact(v.node).late {
+	self := slices.IndexFunc(p.voters, func(v voter) bool { return v.node == m.config.Self })
+	peers = make([]*voter, 0, len(p.voters))
+	for i := 1; i < len(p.voters); i++ {
+		if v := &p.voters[(self+i)%len(p.voters)]; m.isAlive(v.node) && !m.contact(v.node).late {
 			peers = append(peers, v)
 		}
 	}
-	needed := r.guard.Live[0].Majority(r.partition) - 1
+	needed := p.guard.Live[0].Majority(p.partition) - 1
 	if len(peers) < needed {
-		return nil
+		return nil, false
 	}
 	slices.SortStableFunc(peers, func(a, b *voter) int {
 		x, _ := m.view.Peer(a.node)
 		y, _ := m.view.Peer(b.node)
 		return cmp.Compare(x.Trip, y.Trip)
 	})
-	return peers[:needed]
+	return peers[:needed], true
 }
 
 // readOwn adds this node's answer to a read.
@@ -114,10 +113,10 @@ func (r *rounds) needsSpares() bool {
 }
 
 // noteLatePeers lets the next reads avoid the peers that have not answered this one yet.
-func (r *rounds) noteLatePeers() {
-	for _, v := range r.voters {
-		if v.answer == awaited && v.node != r.m.config.Self {
-			r.m.contact(v.node).late = true
+func (m *Machine) noteLatePeers(p *poll) {
+	for _, v := range p.voters {
+		if v.answer == awaited && v.node != m.config.Self {
+			m.contact(v.node).late = true
 		}
 	}
 }
@@ -125,7 +124,8 @@ func (r *rounds) noteLatePeers() {
 // askSpares asks the remaining owners for a read.
 func (r *rounds) askSpares(now core.Now, out *core.Out) {
 	m := r.m
-	m.wakeAt(&r.ticket, now.Mono+m.askSpares(now, &r.ticket, &r.poll, r.question, len(r.known), r.tries, out))
+	m.askSpares(now, &r.ticket, &r.poll, r.question, out)
+	m.wakeAt(&r.ticket, now.Mono+m.timeFor(&r.poll, len(r.known), r.tries))
 }
 
 // endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.

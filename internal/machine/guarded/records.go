@@ -153,6 +153,7 @@ type records struct {
 	order   []recentKey            // in the order of their batches
 	bytes   int                    // of the writes in order
 	limit   int                    // of bytes, for durable writes
+	pinned  map[string]record      // durable records, also missing ones, that a running round will need again; by store key
 	tenures map[ring.Partition]tenure
 	damaged [][]byte // store keys of records that the disk has lost
 }
@@ -170,7 +171,10 @@ type recentKey struct {
 
 func newRecords(base core.Store, cache Cache, shards int) records {
 	limit := max(minRecentBytes, share.Of(recentBytes, shards))
-	return records{base: base, cache: cache, batch: 1, limit: limit, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
+	return records{
+		base: base, cache: cache, batch: 1, limit: limit,
+		recent: map[string]recentWrite{}, pinned: map[string]record{}, tenures: map[ring.Partition]tenure{},
+	}
 }
 
 // get returns the value of a store key or nil, and the batch that makes this durable or 0. ok is false if the record is
@@ -224,6 +228,7 @@ func (s *records) put(key, value []byte, out *core.Out) uint64 {
 	out.Writes, out.Sync = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil}), true
 	name, bytes := string(key), len(key)+len(value)+writeOverhead
 	s.recent[name] = recentWrite{value, s.batch}
+	delete(s.pinned, name)
 	s.order, s.bytes = append(s.order, recentKey{name, s.batch, bytes}), s.bytes+bytes
 	return s.batch
 }
@@ -265,6 +270,9 @@ func (s *records) evict(keep int) {
 
 // record returns the record of a key, whatever its tenure is.
 func (s *records) record(key core.GuardedKey, out *core.Out) (r record, batch uint64, ok bool) {
+	if r, ok = s.pinned[string(key.Data())]; ok {
+		return r, 0, true
+	}
 	value, batch, ok := s.get(key.Data(), out)
 	if value == nil {
 		return r, batch, ok

@@ -72,7 +72,7 @@ type rounds struct {
 	short      shortRound
 
 	question    *core.Prepare  // the latest first question
-	known       []byte         // the state with the ballot question.Known
+	known       []byte         // this node's state when that was asked
 	highest     core.Ballot    // the highest promise that this node knows
 	first, last core.Ballot    // of the present round, which proposes with the last one
 	found       *core.Prepared // the answer with the highest accepted ballot
@@ -193,7 +193,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
-	r.short.running = false
+	r.endShort()
 	r.waitedForRound(now)
 	r.selectWaiting(now, out)
 	onlyReads := mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.onlyReads() })
@@ -214,9 +214,9 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if !ready {
 		return
 	}
-	r.question = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
+	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}, own.state
 	if m.view.Agreed >= core.FormatShortRounds {
-		r.question.Known, r.known = own.accepted, own.state
+		r.question.Known = own.accepted
 	}
 	switch {
 	case onlyReads:
@@ -654,7 +654,7 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 		r.waitedInVain(now)
 		r.begin(now, true, out)
 	case r.has(spare):
-		r.noteLatePeers()
+		r.m.noteLatePeers(&r.poll)
 		r.askSpares(now, out)
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)

@@ -94,6 +94,10 @@ func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
 	// above it.
 	m.notePromise(r.partition, r.last)
 
+	if own.batch == 0 {
+		// This node accepts within the step that has a peer's answer, where no prefetch keeps a slow disk from blocking the shard.
+		m.records.pinned[string(r.key.Data())] = own.record
+	}
 	r.step = preparing
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
 	r.takePrepared(r.find(m.config.Self), m.describe(now, &own.record))
@@ -110,7 +114,8 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	r.short.question = question
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
-	m.wakeAt(&r.ticket, now.Mono+m.askSpares(now, &r.ticket, &r.poll, question, len(question.State), 0, out))
+	m.askSpares(now, &r.ticket, &r.poll, question, out)
+	m.wakeAt(&r.ticket, now.Mono+m.timeFor(&r.poll, len(question.State), 0))
 	r.followShort(now, out)
 	r.settle(now, out)
 }
@@ -188,6 +193,14 @@ func (r *rounds) fallBack(now core.Now, out *core.Out) {
 	r.m.counters.FellBack++
 	r.short.failed = true
 	r.begin(now, true, out)
+}
+
+// endShort ends the present round, if it is short.
+func (r *rounds) endShort() {
+	if r.short.running {
+		r.short.running = false
+		delete(r.m.records.pinned, string(r.key.Data()))
+	}
 }
 
 // keepOwnPromise keeps the promise in memory when the rounds of a key end.

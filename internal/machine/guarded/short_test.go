@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -170,5 +171,32 @@ func TestRecordsAreReadOnce(t *testing.T) {
 	}
 	if got := c.read("abc"); got != "y" {
 		t.Errorf("a read shows %s after the write of y", got)
+	}
+}
+
+func TestListTakesValuesFromItsOwnNode(t *testing.T) {
+	c, first, second, third := newLedCluster(t)
+	c.set(first+"abc", value("x"))
+	list := func() (data []string, fromPeers int) {
+		q := &core.Request{Op: core.OpGuardedList, Range: new(core.Range), List: &core.ListOptions{Data: true}, Guarded: new(core.Guarded)}
+		r := c.submit(id.Node(first), q)
+		c.Deliver(func(e *core.Envelope) bool {
+			if scan, ok := e.Msg.(*core.Scan); ok && scan.Data && e.To != e.From {
+				fromPeers++
+			}
+			return true
+		})
+		for _, item := range r.GuardedPage.Items {
+			data = append(data, string(item.Value.Data))
+		}
+		slices.Sort(data)
+		return data, fromPeers
+	}
+	if data, fromPeers := list(); !slices.Equal(data, []string{"x", "z"}) || fromPeers != 0 {
+		t.Errorf("the list has %q, and has asked %d peers for values", data, fromPeers)
+	}
+	c.set("d"+second+third, value("y"))
+	if data, _ := list(); !slices.Equal(data, []string{"y", "z"}) {
+		t.Errorf("after a missed write, the list has %q", data)
 	}
 }

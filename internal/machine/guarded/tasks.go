@@ -43,7 +43,8 @@ func (m *Machine) wakeAt(t *ticket, at time.Duration) {
 	invariant.Check(t.id != 0, "only a task with a ticket is woken")
 	if at != t.due {
 		t.due = at
-		heap.Push(&m.timers, *t)
+		m.timers = append(m.timers, *t) // heap.Push would allocate the ticket
+		heap.Fix(&m.timers, len(m.timers)-1)
 	}
 }
 

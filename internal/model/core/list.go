@@ -36,9 +36,20 @@ func (o *ListOptions) ScanLimit() Limit {
 	if !o.Data {
 		// The values are neither copied nor sent, so a small page would spend most of its time on the seek and the messages.
 		limit.Borrows = true
-		limit.Bytes *= 4
+		limit.Bytes *= shapeFactor
 	}
 	return limit
+}
+
+// shapeFactor is how many times as many bytes a list without data reads.
+const shapeFactor = 4
+
+// WithoutData returns the options for a list of the same keys without their data.
+func (o ListOptions) WithoutData() ListOptions {
+	if o.Data {
+		o.Data, o.Limit.Bytes = false, max(1, o.Bounded().Limit.Bytes/shapeFactor)
+	}
+	return o
 }
 
 // UsesRowIndex reports whether only a node with a complete index of its rows may answer.
