@@ -44,11 +44,11 @@ func (c *cluster) raiseCeiling(first string) {
 	c.key = key
 }
 
-// createHigh begins a create at the first owner, with ballots above those of other proposers.
-func (c *cluster) createHigh(first, data string) *reply {
+// createHigh begins to create x at the first owner, with ballots above those of other proposers.
+func (c *cluster) createHigh(first string) *reply {
 	n := c.nodes[id.Node(first)]
 	n.notePromise(0, n.firstBallot()+1000)
-	return c.create(id.Node(first), data)
+	return c.create(id.Node(first), "x")
 }
 
 // deliverOnly delivers the waiting messages from one node to another, and drops all others with the answers.
@@ -70,14 +70,14 @@ func (c *cluster) mustKeep(first, second, third string) string {
 
 func shortPromiseIgnored(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
-	c.createHigh(first, "x")
+	c.createHigh(first)
 	c.deliverOnly(first, second)
 	return c.mustKeep(first, second, third)
 }
 
 func shortPromiseEnds(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
-	c.createHigh(first, "x")
+	c.createHigh(first)
 	c.deliverOnly(first, second)
 	c.Now += 4 * time.Second
 	if c.step(id.Node(first), c.nodes[id.Node(first)].Tick); len(c.nodes[id.Node(first)].rounds) > 0 {
@@ -89,7 +89,7 @@ func shortPromiseEnds(t *testing.T) string {
 
 func shortNoCeiling(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
-	c.createHigh(first, "x")
+	c.createHigh(first)
 	c.deliverOnly(first, second)
 	c.restart(id.Node(first))
 	return c.mustKeep(first, second, third)
@@ -101,7 +101,7 @@ func shortVolatileCeiling(t *testing.T) string {
 	first := id.Node(owners[0])
 	c.trust(owners[0])
 	c.nodes[first].store.Slow = true
-	c.createHigh(owners[0], "x")
+	c.createHigh(owners[0])
 	c.deliverOnly(owners[0], owners[1])
 	c.nodes[first].store.Slow = false
 	c.restart(first)
@@ -111,7 +111,7 @@ func shortVolatileCeiling(t *testing.T) string {
 func shortNoBase(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
 	c.set("d"+second+third, value("y"))
-	x := c.createHigh(first, "x")
+	x := c.createHigh(first)
 	if c.Deliver(among("abc")); x.Code != core.CodeConditionFailed {
 		return fmt.Sprintf("the create of an existing key ends with %v", x.Code)
 	}
@@ -134,7 +134,7 @@ func shortSameBallot(t *testing.T) string {
 func shortProposerFirst(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
 	c.set("d"+second+third, value("y"))
-	c.createHigh(first, "x")
+	c.createHigh(first)
 	c.Queue = nil
 	return c.mustRead("e"+first+second, "y")
 }
@@ -145,7 +145,7 @@ func shortSameRange(t *testing.T) string {
 	c.create("d", "y")
 	c.Deliver(without[*core.Accept]("d" + second + third))
 	c.deliverOnly("d", third)
-	x := c.createHigh(first, "x")
+	x := c.createHigh(first)
 	late := c.Queue[slices.IndexFunc(c.Queue, func(e core.Envelope) bool { return string(e.To) == second })]
 	if c.run(first+third, 2*peerTimeout); x.Code != core.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
@@ -160,7 +160,7 @@ func shortFiveOwners(t *testing.T) string {
 	o := c.ownersInOrder()
 	c.raiseCeiling(o[0])
 	c.set(o[2]+o[3]+o[4], value("y"))
-	c.createHigh(o[0], "x")
+	c.createHigh(o[0])
 	c.deliverOnly(o[0], o[1])
 	return c.mustRead(o[1]+o[2]+o[3], "y")
 }
