@@ -52,6 +52,8 @@ func scenarios() []coretest.Scenario {
 		{Name: "short-vote-unheard", Bug: "short-vote-unheard", Run: shortVoteUnheard},
 		{Name: "short-one-age", Bug: "short-one-age", Run: shortOneAge},
 		{Name: "read-own-volatile", Bug: "read-own-volatile", Run: readOwnVolatile},
+		{Name: "guess-answers", Bug: "guess-answers", Run: guessAnswers},
+		{Name: "guess-time-left", Bug: "guess-time-left", Run: guessTimeLeft},
 		{Name: "missing-without-stamp", Bug: "missing-without-stamp", Run: missingWithoutStamp},
 		{Name: "read-keys-not-held", Bug: "read-keys-not-held", Run: readKeysNotHeld},
 		{Name: "abort-keeps-stamp", Bug: "abort-keeps-stamp", Run: abortKeepsStamp},

@@ -1,13 +1,17 @@
 package guarded
 
 import (
+	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // trust lets a node take its peers for healthy. It then runs short rounds, and its reads ask only a majority.
@@ -212,4 +216,43 @@ func readOwnVolatile(t *testing.T) string {
 	c.nodes[id.Node(first)].store.Slow = false
 	c.restart(id.Node(first))
 	return c.mustRead("e"+first+third, "x")
+}
+
+// runCommands executes commands as one transaction on the cluster's key at a node, as the Redis server does. It returns their replies.
+func (c *cluster) runCommands(at string, commands ...string) (replies []onekey.Reply) {
+	var parsed []onekey.Command
+	for _, command := range commands {
+		args := bytes.Fields([]byte(command + " " + c.key))
+		one, _ := onekey.NewTable()[string(args[0])].Parse(args)
+		parsed = append(parsed, one)
+	}
+	queue := batch.NewQueue(batch.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, core.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
+	queue.Add(&batch.Job{Command: onekey.Transaction(parsed, nil), Done: func(r batch.Result) { replies = r.Reply.Items }})
+	clock := func() core.Now { return core.Now{Wall: c.Now} }
+	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {
+		r := c.submit(id.Node(at), q)
+		c.Deliver(among("abc"))
+		queue.Finish(clock(), core.Result(*r))
+	}
+	return replies
+}
+
+func guessAnswers(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("bc", value("x"))
+	if replies := c.runCommands("a", "del"); replies[0].Number != 1 {
+		return "DEL finds no key, although its write was acknowledged"
+	}
+	return ""
+}
+
+func guessTimeLeft(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := value("1")
+	x.Expires, x.TTL = int64(c.Now+20*time.Second), 10*time.Second // the clock of its writer was ahead
+	c.set("abc", x)
+	if left := c.runCommands("a", "incr", "pttl")[1].Number; left > 9000 {
+		return fmt.Sprintf("PTTL promises %d ms for a value that expires in 9 s", left)
+	}
+	return ""
 }

@@ -124,8 +124,6 @@ func (r *Runner) Stop() { close(r.stopped) }
 func (r *Runner) Wait() { r.running.Wait() }
 
 // prepare completes a request. It returns its whole timeout, and a function for its result that may be nil.
-//
-//nolint:contextcheck // a request serves several callers, so it must not end with the context of one
 func (r *Runner) prepare(q *core.Request, timeout time.Duration) (whole time.Duration, endTrace func(core.Result)) {
 	q.Options.FirstOwner = r.options.FirstOwner
 	if r.options.Tracer != nil {
@@ -134,9 +132,7 @@ func (r *Runner) prepare(q *core.Request, timeout time.Duration) (whole time.Dur
 	return min(timeout+id.TransferTime(q.Size()), rules.MaxTimeout), endTrace
 }
 
-// do executes a request.
-//
-//nolint:contextcheck // as for prepare
+// do executes a request. It does not end with a connection, because several may wait for it.
 func (r *Runner) do(q *core.Request, timeout time.Duration) core.Result {
 	timeout, endTrace := r.prepare(q, timeout)
 	result := r.options.Backend.Do(context.Background(), q, timeout)

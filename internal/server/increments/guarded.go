@@ -99,7 +99,7 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 		r.Measured = job.Measure()
 		done <- r
 	}
-	if !e.start(job) {
+	if !e.start(job) { //nolint:contextcheck // its requests serve several callers
 		return core.NotExecuted(core.CodeStopped)
 	}
 	select {

@@ -80,7 +80,7 @@ func check(ctx context.Context, input io.Reader) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
-	checker := redis.NewChecker()
+	checker := redis.NewChecker() //nolint:contextcheck // it only reads the command tables, and sends no request
 	unreadable, err := monitor.Read(text, checker.Add)
 	switch {
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF): // an interrupt of 'redis-cli monitor | gzip' cuts the file off

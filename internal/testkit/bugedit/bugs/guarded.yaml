@@ -151,7 +151,7 @@
 
 - name: guarded-list-undecided
   mistake: A list shows or omits a key by its newest state, although no majority has decided that.
-  search: {plans: guarded, seeds: 40, checkers: [linearizable], first: [37]}
+  search: {plans: guarded, seeds: 40, checkers: [linearizable], first: [21]}
   edits:
     - in: machine/guarded.listing.needsDecision
       start: return false
@@ -437,7 +437,12 @@
 
 - name: guess-answers
   mistake: A command that changes nothing gets its reply from the node's own record.
-  search: {plans: guarded, seeds: 20, checkers: [linearizable]}
   edits:
     - in: server/batch.Queue.finishRead
       skip: if r.Unconfirmed
+
+- name: guess-time-left
+  mistake: A command shows the time left of a value that was only guessed.
+  edits:
+    - in: server/batch.Job.needsTimeLeft
+      start: return false
