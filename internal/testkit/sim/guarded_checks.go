@@ -20,7 +20,8 @@ import (
 
 // guardedDisks is what the simulator knows about the votes of the disks.
 type guardedDisks struct {
-	guard   ring.Name // the newest one in any view
+	guard   ring.Name       // the newest one in any view
+	latest  *decision.Guard // with that name; nil before the first one
 	changed time.Duration
 	copies  [maxNodes]restoredCopy
 	excused []ring.Partition // whose loss that guard has accepted
@@ -134,6 +135,8 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 	w, d := g.w, &g.disks
 	if v.Guard.NameOrZero().Compare(d.guard) > 0 {
 		d.guard, d.changed, d.excused = v.Guard.Name, w.now, nil
+		g.excuseForgottenGuard(p, d.latest, v.Guard)
+		d.latest = v.Guard
 		g.stats.Guards++
 		w.trace.printf(w.now, "guard %v, forced %v: %v, then %v", d.guard, v.Guard.Forced, v.Guard.Live[0].Disks, v.Guard.Newest().Disks)
 	}

@@ -34,6 +34,23 @@ func (w *crew) hasVotes(d decision.Disk) bool {
 // excuseAcceptedLoss ends the histories of the keys whose partitions have lost too many disks, while a forced guard is the newest one.
 // All other keys must survive the accepted loss.
 func (g *guardedRun) excuseAcceptedLoss(guard *decision.Guard) {
+	g.excuseLostPartitions(guard)
+	if len(g.disks.excused) == 0 {
+		g.w.fail("guard", "an operator has had to accept a loss in guard %v, although each partition has enough disks", guard.Name)
+	}
+}
+
+// excuseForgottenGuard is excuseAcceptedLoss for a guard that follows one which no remaining disk knows. The operator has then accepted
+// the loss of all voters, and no guard is forced.
+func (g *guardedRun) excuseForgottenGuard(at *process, before, next *decision.Guard) {
+	hasAcceptedLoss := len(at.ctl.control.Status().Decisions.Line) > 0
+	if before != nil && hasAcceptedLoss && !next.IsChanging() && !next.Live[0].Equal(before.Newest()) {
+		g.excuseLostPartitions(before)
+	}
+}
+
+// excuseLostPartitions ends the histories of the keys whose owners in a guard have lost most of their disks.
+func (g *guardedRun) excuseLostPartitions(guard *decision.Guard) {
 	old, d := guard.Live[0], &g.disks
 	var lost []ring.Partition
 	for p := range ring.Partition(guard.Partitions()) {
@@ -43,10 +60,7 @@ func (g *guardedRun) excuseAcceptedLoss(guard *decision.Guard) {
 		}
 	}
 	d.excused = append(d.excused, lost...)
-	switch {
-	case len(d.excused) == 0:
-		g.w.fail("guard", "an operator has had to accept a loss in guard %v, although each partition has enough disks", guard.Name)
-	case len(lost) > 0:
+	if len(lost) > 0 {
 		g.w.report.Stats.Excuses[lossAccepted]++
 		g.replaceKeys(func(key core.Key) bool { return slices.Contains(lost, guard.At(key.Position())) })
 	}
