@@ -433,6 +433,14 @@ func (w *watched) guarded() {
 		})
 	})
 	w.want(core.CodeOK, do(0, core.OpGuardedWrite, key(0), types.None)) // its record is erased later
+	w.grows(1, "dynamo_guarded_short_rounds_failed_total{}", func() {
+		w.lose(func(_ string, m core.Message) bool {
+			accept, ok := m.(*core.Accept)
+			return ok && accept.First != 0
+		})
+		w.want(core.CodeOK, do(0, core.OpGuardedWrite, key(1), types.Value))
+		w.lose(nil)
+	})
 	w.grows(1, "dynamo_guarded_conflicts_total{}", func() {
 		w.lose(func(_ string, m core.Message) bool { // so nodes ask further owners, and each owner leads its own rounds
 			_, propose := m.(*core.Propose)
