@@ -49,6 +49,11 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 	if !hasChange || r.short.failed || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
 		return false
 	}
+	if t := m.turns[string(r.key.Data())]; t != nil && now.Mono < t.crowdedUntil {
+		// A usual round also takes the writes that arrive during its first question, and puts the one with the most losses first. A
+		// short round has changed the key again before a loser is back, so that loser could fail for good.
+		return false
+	}
 	return r.leadsHealthyOwners() && m.hasSpaceForShortRound(r.key, &own.record) && r.isBelowCeiling(now, own.tenure, out)
 }
 

@@ -43,6 +43,9 @@ func TestRoundTripsOfAWrite(t *testing.T) {
 		"after an expiry": {func(c *cluster, first, _ string) {
 			c.set(first+"abc", core.GuardedValue{Type: value("").Type, Expires: 1, TTL: time.Millisecond})
 		}, 1},
+		"after a write has lost often": {func(c *cluster, first, _ string) {
+			c.exchange(c.write(id.Node(first), core.GuardedWrite{If: core.IfExists, Losses: manyLosses}))
+		}, 2},
 		"with a suspected owner": {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
 		"before the format is agreed": {func(c *cluster, first, _ string) {
 			c.setView(id.Node(first), func(v *core.View) { v.Agreed = core.FormatRestarts })

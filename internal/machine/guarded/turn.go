@@ -14,6 +14,9 @@ const (
 	// turnSlack is added to twice the time that the loser has needed for its latest try.
 	turnSlack = 5 * time.Millisecond
 
+	// manyLosses is more than a write usually has if only the nodes compete, each with one write for all its commands.
+	manyLosses = 5
+
 	// maxHold is for how long a write is held before its sender is told to repeat it. Otherwise it would ask another node.
 	maxHold = minPatience / 2
 )
@@ -28,6 +31,8 @@ type turn struct {
 	lost   time.Duration // Mono, when this was answered
 	until  time.Duration // Mono, the end of the turn
 	held   []*proposal
+	// crowdedUntil is maxTurn after the Mono at which a write with manyLosses has last failed.
+	crowdedUntil time.Duration
 }
 
 // holds reports whether a proposal must wait for the turn of another write, and then keeps it.
@@ -80,6 +85,9 @@ func (m *Machine) noteOutcome(now core.Now, p *proposal) {
 		t.until = now.Mono + min(2*(p.arrived-t.lost)+turnSlack, maxTurn)
 	}
 	t.losses, t.lost = p.losses(), now.Mono
+	if t.losses >= manyLosses {
+		t.crowdedUntil = now.Mono + maxTurn
+	}
 }
 
 // wake has the senders of the held writes repeat them. The turn is forgotten if the loser has not come back.
