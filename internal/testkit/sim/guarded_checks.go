@@ -271,20 +271,31 @@ func (g *guardedRun) findLack() string {
 		}
 		for _, k := range g.keys {
 			owners := p.view.Guard.Live[0].Owners(p.view.Guard.At(k.name.Position()))
-			have := map[uint64]int{}
+			have := map[uint64][]core.Ballot{} // by version
 			for q := range g.w.members() {
 				if slices.ContainsFunc(owners, func(d decision.Disk) bool { return d.Node == q.id }) {
 					record, _ := q.disk.Get(k.key().Data())
-					_, _, v, _ := guarded.Inspect(record)
-					have[v.Version]++
+					_, accepted, v, _ := guarded.Inspect(record)
+					have[v.Version] = append(have[v.Version], accepted)
 				}
 			}
-			if newest := slices.Max(slices.Collect(maps.Keys(have))); newest != 0 && 2*have[newest] > len(owners) && len(have) > 1 {
+			newest := slices.Max(slices.Collect(maps.Keys(have)))
+			if newest != 0 && 2*len(have[newest]) > len(owners) && hasOwnerBehind(have, newest) {
 				return fmt.Sprintf("an owner lacks version %d of %v", newest, k.key())
 			}
 		}
 	}
 	return ""
+}
+
+// hasOwnerBehind reports whether an owner has missed a version. One that has accepted an undecided delete of it has not.
+func hasOwnerBehind(ballots map[uint64][]core.Ballot, version uint64) bool {
+	for other, accepted := range ballots {
+		if other != version && slices.Min(accepted) < slices.Max(ballots[version]) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkEnd deletes all keys when the cluster has healed, judges their histories, and waits until no node has a record.
