@@ -168,6 +168,7 @@ type Config struct {
 	SentinelAddr string
 	// Additional master names that mean the same as mymaster, for programs with a fixed name.
 	SentinelAliases []string
+	RedisDatabase0  int
 	// Whether Redis database 0 accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).

@@ -66,6 +66,8 @@ type Status struct {
 	Caches []CacheStatus
 	// DifferentCacheLimits has the Config.CacheLimit of each live member. It is nil if they all have the same limits.
 	DifferentCacheLimits map[string]string
+	// DifferentRedisDatabase0 has the Config.RedisDatabase0 of each live member. It is nil if they all have the same one.
+	DifferentRedisDatabase0 map[string]int
 	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
 	UsersFault string
 	// ClientCertificates has the ten certificates that expire first among those that clients of this node use, without those
@@ -355,6 +357,7 @@ func statusOf(st core.ClusterStatus) Status {
 		}
 	}
 	out.DifferentCacheLimits = s.DifferentCacheLimits
+	out.DifferentRedisDatabase0 = s.DifferentRedisDatabase0
 	for _, c := range st.Caches {
 		out.Caches = append(out.Caches, CacheStatus{
 			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,

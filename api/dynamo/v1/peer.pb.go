@@ -6905,9 +6905,11 @@ type Member struct {
 	// Cache_limits has the size limits of the member's databases, such as "2=10GiB". Older releases ignore it.
 	CacheLimits string `protobuf:"bytes,37,opt,name=cache_limits,json=cacheLimits,proto3" json:"cache_limits,omitempty"`
 	// Ip is the IP address to which the host name in addr leads, or empty. Older releases ignore it.
-	Ip            string `protobuf:"bytes,38,opt,name=ip,proto3" json:"ip,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ip string `protobuf:"bytes,38,opt,name=ip,proto3" json:"ip,omitempty"`
+	// Redis_database0 is the database that the member gives Redis clients for database 0. Older releases ignore it.
+	RedisDatabase0 uint32 `protobuf:"varint,39,opt,name=redis_database0,json=redisDatabase0,proto3" json:"redis_database0,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -7190,6 +7192,13 @@ func (x *Member) GetIp() string {
 		return x.Ip
 	}
 	return ""
+}
+
+func (x *Member) GetRedisDatabase0() uint32 {
+	if x != nil {
+		return x.RedisDatabase0
+	}
+	return 0
 }
 
 // Fill is the progress of a new disk that copies the partitions of its node.
@@ -8013,7 +8022,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xd1\b\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xfa\b\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -8055,7 +8064,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x10redis_recovering\x18# \x01(\bR\x0fredisRecovering\x12\x1b\n" +
 	"\tdisk_full\x18$ \x01(\bR\bdiskFull\x12!\n" +
 	"\fcache_limits\x18% \x01(\tR\vcacheLimits\x12\x0e\n" +
-	"\x02ip\x18& \x01(\tR\x02ip\"\xd4\x01\n" +
+	"\x02ip\x18& \x01(\tR\x02ip\x12'\n" +
+	"\x0fredis_database0\x18' \x01(\rR\x0eredisDatabase0\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

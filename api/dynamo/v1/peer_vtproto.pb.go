@@ -6123,6 +6123,13 @@ func (m *Member) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RedisDatabase0 != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RedisDatabase0))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xb8
+	}
 	if len(m.Ip) > 0 {
 		i -= len(m.Ip)
 		copy(dAtA[i:], m.Ip)
@@ -9360,6 +9367,9 @@ func (m *Member) SizeVT() (n int) {
 	l = len(m.Ip)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.RedisDatabase0 != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.RedisDatabase0))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -24253,6 +24263,25 @@ func (m *Member) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Ip = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 39:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RedisDatabase0", wireType)
+			}
+			m.RedisDatabase0 = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RedisDatabase0 |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -53,7 +53,7 @@ func (x *transaction) add(source string, names ...string) {
 	for _, name := range names {
 		keys = append(keys, []byte(name))
 	}
-	job := &batch.Job{Command: s.Command(keys, nil, false), Database: x.c.database, Done: func(r batch.Result) { x.result = r }}
+	job := &batch.Job{Command: s.Command(script.Call{Keys: keys}), Database: x.c.database, Done: func(r batch.Result) { x.result = r }}
 	x.attempts = append(x.attempts, x.scheduler.Add(job)...)
 }
 

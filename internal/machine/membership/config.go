@@ -92,9 +92,10 @@ type Config struct {
 	HasSetAside bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool
-	// CacheLimits and IP are announced to the peers; see core.Member.
-	CacheLimits string
-	IP          string
+	// CacheLimits, RedisDatabase0 and IP are announced to the peers; see core.Member.
+	CacheLimits    string
+	RedisDatabase0 uint8
+	IP             string
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.
@@ -151,8 +152,9 @@ func initialRecord(c *Config) core.Member {
 		Start:      c.Start,
 		State:      core.Joining,
 
-		CacheLimits: c.CacheLimits,
-		IP:          c.IP,
+		CacheLimits:    c.CacheLimits,
+		RedisDatabase0: c.RedisDatabase0,
+		IP:             c.IP,
 	}
 }
 

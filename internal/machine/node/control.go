@@ -59,6 +59,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		HasSetAside:    o.HasSetAside,
 		InMemory:       o.InMemory,
 		CacheLimits:    o.CacheLimits.String(),
+		RedisDatabase0: o.RedisDatabase0,
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,
 		Kept:           o.Kept,

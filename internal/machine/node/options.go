@@ -84,6 +84,8 @@ type Options struct {
 	Space space.Thresholds // at which the disk counts as low or full; the zero value is the default
 
 	CacheLimits core.CacheLimits // above which the node evicts keys
+	// RedisDatabase0 is announced to the peers; see core.Member.
+	RedisDatabase0 uint8
 }
 
 // Route returns the index of the shard that must handle an envelope from a peer, or −1 for Control.

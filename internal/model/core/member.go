@@ -99,6 +99,8 @@ type Member struct {
 	Redis    RedisOffer
 	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
 	CacheLimits string
+	// RedisDatabase0 is the database that the member gives Redis clients for database 0. Only the status uses it.
+	RedisDatabase0 uint8
 	// IP is the IP address to which the host name in Addr leads, or empty. Peers try it first, because DNS may have an old one.
 	IP string
 }

@@ -1,11 +1,8 @@
 package nodestatus
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -51,26 +48,10 @@ func cachesOf(st *core.ClusterStatus) (caches []Cache) {
 	return caches
 }
 
-// cacheLimitsOf returns the limits of each live member, or nil if they all have the same ones.
-func cacheLimitsOf(st *core.ClusterStatus) map[string]string {
-	limits, distinct := map[string]string{}, map[string]bool{}
-	for i := range st.Members {
-		// A record without a stamp comes from this node's disk, which does not store limits.
-		if m := &st.Members[i]; m.Status != core.Dead && m.State != core.Left && !m.Stamp.IsZero() {
-			limits[string(m.ID)] = m.CacheLimits
-			distinct[m.CacheLimits] = true
-		}
-	}
-	if len(distinct) < 2 {
-		return nil
-	}
-	return limits
-}
-
 // addCaches adds the notes about databases with size limits.
 func (n *noteList) addCaches(st *Status) {
 	n.when(len(st.DifferentCacheLimits) > 0, "the nodes have different values of --cache-limit, and the lowest limit among a key's owners applies: %s",
-		describeCacheLimits(st.DifferentCacheLimits))
+		describeByValue(st.DifferentCacheLimits))
 	hasDeadOwner := slices.ContainsFunc(st.Members, func(m Member) bool { return m.Status == "dead" && m.Partitions > 0 })
 	for _, c := range st.Caches {
 		n.when(c.State == core.CacheUpgrading.String(), "the limit of database %d does not apply until the upgrade of all nodes is complete", c.Database)
@@ -92,18 +73,4 @@ func describeObstacle(name string) string {
 		core.ObstacleNoMajority.String(): stuck + "some partitions lack a majority of their owners",
 		core.ObstacleTombstones.String(): "refuses new keys, because space is low and the tombstones of its evicted keys are not removed yet",
 	}[name]
-}
-
-// describeCacheLimits groups the nodes by their limits, as in "2=1GiB at n1, n2; none at n3".
-func describeCacheLimits(limits map[string]string) string {
-	nodes := map[string][]string{}
-	for _, node := range slices.Sorted(maps.Keys(limits)) {
-		text := cmp.Or(limits[node], "none")
-		nodes[text] = append(nodes[text], node)
-	}
-	var groups []string
-	for _, text := range slices.Sorted(maps.Keys(nodes)) {
-		groups = append(groups, text+" at "+strings.Join(nodes[text], ", "))
-	}
-	return strings.Join(groups, "; ")
 }

@@ -71,6 +71,8 @@ type Status struct {
 	Caches []Cache `json:"caches,omitempty"`
 	// DifferentCacheLimits has the --cache-limit of each live member. It is absent if they all have the same limits.
 	DifferentCacheLimits map[string]string `json:"different_cache_limits,omitempty"`
+	// DifferentRedisDatabase0 has the --redis-database-0 of each live member. It is absent if they all have the same one.
+	DifferentRedisDatabase0 map[string]int `json:"different_redis_database_0,omitempty"`
 	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
@@ -291,7 +293,9 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Guarded:    guardedOf(&st),
 	}
 	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
-	out.Caches, out.DifferentCacheLimits = cachesOf(&st), cacheLimitsOf(&st)
+	out.Caches = cachesOf(&st)
+	out.DifferentCacheLimits = differentValues(&st, func(m *core.Member) string { return m.CacheLimits })
+	out.DifferentRedisDatabase0 = differentValues(&st, func(m *core.Member) int { return int(m.RedisDatabase0) })
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
 	}

@@ -47,16 +47,6 @@ type handover struct {
 	stalledWrite bool
 }
 
-// FitsReceipt reports whether the last key of a transaction can store the names of its keys. A job must not be added otherwise,
-// because it would hold all keys before its commit fails.
-func FitsReceipt(keys [][]byte) bool {
-	size := 0
-	for _, key := range keys {
-		size += core.ReceiptOverhead + len(key)
-	}
-	return size <= core.MaxReceiptBytes
-}
-
 // Next returns the next requests with their timeout, or none if the attempt has ended. The user must set their Arrived.
 func (q *Across) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
 	a := &q.attempt
@@ -265,6 +255,10 @@ func (q *Across) runJob(j *Job, env onekey.Env) {
 		return
 	}
 	j.reply = own.Run(&j.Command, env)
+	if j.reply.Kind == onekey.KindDiscarded { // nothing depends on its keys, so the attempt need not hold or check them
+		j.noteIdleKeys(own)
+		return
+	}
 	for i, k := range j.queues {
 		v := &q.attempt.values[q.indexes[k]]
 		j.needs.add(&v.GuardedValue, &own[i].GuardedValue)

@@ -19,6 +19,7 @@ type Job struct {
 	Patient    bool            // it waits while the node is overloaded
 	Quick      bool            // it takes little time with a small value, and Done takes little too, so an event loop may run both
 	Arrived    time.Duration   // Mono; Runner.Add sets it
+	Spent      time.Duration   // of its timeout, before its run was discarded; Runner.Add moves Arrived back by it
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
 
@@ -28,6 +29,9 @@ type Job struct {
 	refused bool         // it has shared a request that an overloaded node has refused
 	lap     lap          // the Runner sets it
 	run     *keyRun      // the same, if the job has one key
+
+	declared *onekey.Command // the command as it was before Extend; nil: it still is
+	idle     [][]byte        // the keys that the latest discarded run has not used
 
 	// The Scheduler sets these fields of a job with several keys.
 	serial        uint64      // grows with each job

@@ -34,7 +34,7 @@ func (d *driver) add(commands string) {
 		var c onekey.Command
 		if source, ok := strings.CutPrefix(text, "eval "); ok {
 			s, _ := script.NewEngine(onekey.NewTable()).Load([]byte(source))
-			c = s.Command([][]byte{[]byte("k")}, nil, false)
+			c = s.Command(script.Call{Keys: [][]byte{[]byte("k")}})
 		} else {
 			c = parse(text)
 		}

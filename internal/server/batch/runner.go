@@ -71,7 +71,8 @@ func (r *Runner) Add(jobs ...*Job) (added Added) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, j := range jobs {
-		j.Arrived = now
+		j.Arrived = now - j.Spent
+		j.run = nil // it may have had fewer keys before
 		if len(j.Others) > 0 {
 			r.startAttempts(r.scheduler.Add(j), core.CauseQueue)
 			continue

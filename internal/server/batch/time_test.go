@@ -13,7 +13,7 @@ import (
 // storeTime returns a job that stores the seconds of TIME.
 func storeTime() *Job {
 	s, _ := script.NewEngine(onekey.NewTable()).Load([]byte("redis.call('set', KEYS[1], redis.call('time')[1])"))
-	return &Job{Command: s.Command([][]byte{[]byte("k")}, nil, false), Done: func(Result) {}}
+	return &Job{Command: s.Command(script.Call{Keys: [][]byte{[]byte("k")}}), Done: func(Result) {}}
 }
 
 func atFiveSeconds() core.Now { return core.Now{Wall: 5 * time.Second} }

@@ -19,12 +19,18 @@ const secret = "the-secret"
 // bob, who may only write.
 func usersFile(t *testing.T) string {
 	t.Helper()
+	return usersFileWith(t, "bob", "write")
+}
+
+// usersFileWith returns a file with the users default and ann, and a third one.
+func usersFileWith(t *testing.T, name, rights string) string {
+	t.Helper()
 	hash, err := users.Hash(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "users.txt")
-	lines := "default " + hash + " read write admin\nann " + hash + " read=cart/,stock/ write=cart/\nbob " + hash + " write\n"
+	lines := "default " + hash + " read write admin\nann " + hash + " read=cart/,stock/ write=cart/\n" + name + " " + hash + " " + rights + "\n"
 	if err := os.WriteFile(path, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -130,7 +131,7 @@ func (r *request) start(q *core.Request) {
 	c.running.Add(1)
 	r.steps.Add(1)
 	r.usage.addBytes(q.Size())
-	q.Options.ForWrite = q.Op == core.OpGet && c.command.flags&writes != 0
+	q.Options.ForWrite = q.Op == core.OpGet && c.command.Has(commands.Writes)
 	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)
 	if err != nil {
@@ -273,10 +274,10 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 		line += "; the other keys of the command may have been written"
 	}
 	if code == core.CodeUnsupported {
-		c.countRefusal(c.command.name, refusal.Upgrade)
+		c.countRefusal(c.command.Name, refusal.Upgrade)
 	}
 	if code == core.CodeSetTooLarge {
-		c.countRefusal(c.command.name, refusal.TooLarge)
+		c.countRefusal(c.command.Name, refusal.TooLarge)
 	}
 	c.noteFailure(code)
 	c.fail(line)
@@ -316,7 +317,7 @@ func (c *call) answer(w *writer) {
 // log logs a call whose request has failed, and with the level debug any call. It may block.
 func (c *call) log() {
 	if c.failed {
-		c.session.server.Logger.Info("request failed", slog.String("command", c.command.name), slog.String("why", c.failure))
+		c.session.server.Logger.Info("request failed", slog.String("command", c.command.Name), slog.String("why", c.failure))
 	}
 	if c.observed.logged {
 		c.logDone()

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -49,11 +51,12 @@ type Usage struct {
 
 // Checker finds out what a node would refuse of the commands that a Redis has executed. It uses the tables and the commands of the server.
 type Checker struct {
-	catalogue    catalogue
-	scripts      *script.Engine
-	usages       map[uint8]*Usage
-	transactions map[string]*seenTransaction // by client
-	declared     [][]byte                    // KEYS of the latest script; nil: the latest command is no script
+	catalogue      catalogue
+	scripts        *script.Engine
+	usages         map[uint8]*Usage
+	transactions   map[string]*seenTransaction // by client
+	declared       [][]byte                    // KEYS of the latest script; nil: the latest command is no script
+	scriptDatabase uint8                       // of the latest command that is not part of a script
 
 	// Redis shows the commands of a script or transaction without others between them, so only the latest one needs trials.
 	ordinary, guarded *trial
@@ -64,7 +67,6 @@ type Checker struct {
 type seenTransaction struct {
 	keys      map[uint64]bool // hashes, and at most one more than a transaction can have
 	databases map[uint8]bool  // of the keys
-	scripts   int
 	size      int64
 	began     bool // false: there was only WATCH so far
 }
@@ -73,6 +75,7 @@ type seenTransaction struct {
 type seenCommand struct {
 	*monitor.Command
 	name        string
+	row         commands.Command // zero for an unknown command
 	keys        [][]byte
 	largest     int              // bytes of the largest argument
 	ofSource    refusal.Reason   // what is wrong with its script
@@ -102,18 +105,20 @@ func (k *Checker) Usages() []*Usage {
 func (k *Checker) Add(m *monitor.Command) {
 	u := k.usageOf(m.Database)
 	c := &seenCommand{Command: m, name: lowerName(m.Args[0]), largest: longest(m.Args)}
-	cmd := k.catalogue.guarded[c.name]
+	cmd := k.catalogue.find(c.name)
 	if cmd != nil {
-		if !syntax.HasArity(m.Args, cmd.arity) { // Redis does not show such commands, so the line is cut off
+		if !syntax.HasArity(m.Args, cmd.Arity) { // Redis does not show such commands, so the line is cut off
 			return
 		}
+		c.row = cmd.Command
 		c.keys = slices.AppendSeq([][]byte{}, cmd.keysIn(m.Args))
 	}
 	u.Commands++
 	u.LargestArgument = max(u.LargestArgument, c.largest)
 	if !c.FromScript() {
 		k.declared = nil
-		if cmd != nil && cmd.flags&countsKeys != 0 {
+		k.scriptDatabase = m.Database
+		if c.row.IsScript() {
 			k.declared = c.keys
 		}
 		c.ofSource, c.transaction = k.checkSource(c, u), k.follow(c)
@@ -203,9 +208,6 @@ func (k *Checker) follow(c *seenCommand) *seenTransaction {
 		delete(k.transactions, c.Client)
 	case began:
 		t.addKeys(c)
-		if k.declared != nil {
-			t.scripts++
-		}
 		t.size += sizeOf(c.Args)
 		return t
 	}
@@ -243,7 +245,7 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 		return "", refusal.None
 	case c.FromScript():
 		return k.judgeInScript(c, t)
-	case cmd == nil, cmd.flags&refused != 0, c.name == "flushdb" && !canFlush(t.Database):
+	case cmd == nil, cmd.refused:
 		return c.name, k.catalogue.whyRefused(c.name, c.Args)
 	case sub != "":
 		return sub, k.catalogue.whyRefused(sub, c.Args)
@@ -272,14 +274,13 @@ func (c *seenCommand) exceedsLimit() bool {
 	case "subscribe", "psubscribe":
 		return longest(c.Args) > id.MaxKeyBytes
 	}
-	isScript := slices.Contains([]string{"eval", "eval_ro", "evalsha", "evalsha_ro"}, c.name)
 	for _, key := range c.keys {
-		isPlaceholder := isScript && len(key) == 0
+		isPlaceholder := c.row.IsScript() && len(key) == 0
 		if _, err := rules.KeyOf(key); err != nil && !isPlaceholder {
 			return true
 		}
 	}
-	needsKeysTogether := isScript || c.name == "watch" || c.name == "msetnx"
+	needsKeysTogether := c.row.Has(commands.Atomic) || c.name == "watch"
 	tooManyKeys := needsKeysTogether && len(c.keys) > core.MaxTransactionKeys
 	return tooManyKeys || hasTooLongScript(c.name, c.Args)
 }
@@ -301,14 +302,14 @@ func (c *seenCommand) judgeData(t *Target) refusal.Reason {
 
 func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (string, refusal.Reason) {
 	switch seen := c.transaction; {
-	case cmd.flags&queues == 0:
+	case !cmd.Has(commands.Queues):
 		return c.name, k.catalogue.whyNotQueued(c.name)
 	case len(c.keys) == 0:
 	case len(seen.databases) > 1:
 		return c.name, refusal.InTransaction
 	case t.Database == 0 && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
-	case len(seen.keys) > core.MaxTransactionKeys, isTooLargeTransaction(t.Database, seen.size, seen.scripts):
+	case len(seen.keys) > core.MaxTransactionKeys, seen.size > transactionLimit(t.Database):
 		return c.name, refusal.Limit
 	}
 	return c.name, c.judgeData(t)
@@ -319,15 +320,17 @@ func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reas
 	isUndeclared := func(key []byte) bool { return !onekey.Contains(k.declared, key) }
 	isFurther := func(key []byte) bool { return !bytes.Equal(key, k.declared[0]) }
 	switch {
+	case c.name == "select" && string(c.Args[1]) == strconv.Itoa(int(k.scriptDatabase)):
 	case !known && c.name != "time" && c.name != "publish":
 		return c.name, refusal.InScript
 	case c.exceedsLimit():
 		return c.name, refusal.Limit
 	case k.declared == nil: // the input begins within the script
+	case t.Database != 0:
 	case slices.ContainsFunc(c.keys, isUndeclared):
 		return c.name, refusal.UndeclaredKey
-	case t.Database != 0 || spec.Access&onekey.Writes == 0:
-	case slices.ContainsFunc(c.keys, isFurther):
+	case !known:
+	case spec.Has(commands.Writes) && slices.ContainsFunc(c.keys, isFurther):
 		return "eval", refusal.NeedsGuarded
 	case spec.RefusalInDatabase0() != refusal.None:
 		return c.name, spec.RefusalInDatabase0()

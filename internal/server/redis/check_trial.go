@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
@@ -32,9 +33,9 @@ func newGuardedTrial() *trial {
 	return &trial{env: onekey.Env{Now: now(), MaxBytes: core.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
-// run executes a command, and returns which kind of limit it exceeds. spec is zero unless package onekey has the command.
-func (t *trial) run(c *seenCommand, spec onekey.Spec) refusal.Reason {
-	writes := spec.Access&onekey.Writes != 0
+// run executes a command, and returns which kind of limit it exceeds. spec is nil unless package onekey has the command.
+func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
+	writes := spec != nil && spec.Has(commands.Writes)
 	switch {
 	case c.name == "publish":
 		m := core.Publication{Channel: c.Args[1], Data: c.Args[2]}
@@ -42,7 +43,7 @@ func (t *trial) run(c *seenCommand, spec onekey.Spec) refusal.Reason {
 		if onekey.IsTooLargeTotal(t.published) {
 			return refusal.Limit
 		}
-	case c.isAlone() && spec.Step > 0 && !spec.IsAtomic():
+	case c.isAlone() && spec != nil && spec.Step() > 0 && !spec.Has(commands.Atomic):
 		// MSET and its like then use each key on its own, so the limits of a transaction do not apply.
 		if writes {
 			return t.runForEachKey(spec, c.Args)
@@ -55,8 +56,8 @@ func (t *trial) run(c *seenCommand, spec onekey.Spec) refusal.Reason {
 	return refusal.None
 }
 
-func (t *trial) runForEachKey(spec onekey.Spec, args [][]byte) refusal.Reason {
-	for part := range slices.Chunk(args[1:], spec.Step) {
+func (t *trial) runForEachKey(spec *onekey.Spec, args [][]byte) refusal.Reason {
+	for part := range slices.Chunk(args[1:], spec.Step()) {
 		undo := t.env.Recording.Mark()
 		if why := t.runTogether(spec, slices.Concat(args[:1], part)); why != refusal.None {
 			return why
@@ -69,7 +70,7 @@ func (t *trial) runForEachKey(spec onekey.Spec, args [][]byte) refusal.Reason {
 }
 
 // runTogether executes a command on the values that the earlier ones have left.
-func (t *trial) runTogether(spec onekey.Spec, args [][]byte) refusal.Reason {
+func (t *trial) runTogether(spec *onekey.Spec, args [][]byte) refusal.Reason {
 	cmd, line := spec.Parse(args)
 	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None
@@ -100,5 +101,5 @@ func (t *trial) addKeys(keys [][]byte) bool {
 		}
 	}
 	needsReceipt := t.env.Recording == nil
-	return !needsReceipt || batch.FitsReceipt(t.keys)
+	return !needsReceipt || batch.CheckKeys(t.keys) == ""
 }

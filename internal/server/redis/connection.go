@@ -25,20 +25,6 @@ const redisVersion = "7.2.4"
 // defaultUser is the user of clients that only send a secret.
 const defaultUser = "default"
 
-func connectionCommands() []command {
-	return []command{
-		{"ping", -1, quick | queues, 0, 0, 0, ping, "PONG, or the argument"},
-		{"echo", 2, quick | queues, 0, 0, 0, echo, "the argument"},
-		{"auth", -2, open, 0, 0, 0, auth, "authenticates the client: AUTH [user] secret"},
-		{"hello", -1, open, 0, 0, 0, hello, "chooses RESP2 or RESP3; with AUTH and SETNAME"},
-		{"select", 2, queues, 0, 0, 0, selectDB, "chooses ordinary keys with 0, and guarded keys with 1 to 15"},
-		{"client", -2, 0, 0, 0, 0, client, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH"},
-		{"reset", 1, open, 0, 0, 0, reset, "resets the connection"},
-		{"quit", -1, open, 0, 0, 0, quit, "closes the connection"},
-		{"acl", -2, 0, 0, 0, 0, acl, "only WHOAMI"},
-	}
-}
-
 // ping answers only while the node serves keys, because load balancers and probes ask with it. The Sentinel port
 // always answers, because such a node can still name others.
 func ping(c *call, args [][]byte) {
@@ -83,10 +69,10 @@ func selectDB(c *call, args [][]byte) {
 }
 
 // use selects a database.
-func (t *session) use(database uint8) {
+func (t *session) use(number uint8) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.database = database
+	t.selected = number
 }
 
 func quit(c *call, _ [][]byte) { c.session.ends = errQuit }
@@ -102,7 +88,7 @@ func reset(c *call, _ [][]byte) {
 	t.access = t.newAccess("")
 	t.in.stranger = t.isStranger()
 	t.mu.Lock()
-	t.name, t.user, t.database, t.resp = "", "", 0, 2
+	t.name, t.user, t.selected, t.resp = "", "", 0, 2
 	t.mu.Unlock()
 	c.resp, c.text = 2, "RESET"
 }
@@ -418,6 +404,6 @@ func (t *session) describe() string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=0 flags=N db=%d sub=%d psub=%d ssub=0 multi=-1 "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=NULL "+
 		"user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
-		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.database, channels, patterns, t.ready, held, held,
+		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.selected, channels, patterns, t.ready, held, held,
 		cmp.Or(t.user, defaultUser), t.resp, t.library[0], t.library[1])
 }

@@ -10,19 +10,21 @@
 //	write.go       replies
 //	session.go     the queue of calls, and their replies
 //	order.go       which earlier calls a call waits for; order_waits.go counts these waits for the status
-//	unordered.go   the order of each key, in the databases of --redis-unordered
+//	keyorder.go    the order of each key, for scripts and in the databases of --redis-unordered
+//	rerun.go       keeps that order when a script runs again with further keys
 //	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see
-//	table.go       the commands of database 0, with a handler for each
+//	table.go       joins the rows of package commands with their handlers, for each kind of database
 //	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group
-//	guarded.go     the table of the databases 1 to 15, whose commands are in package onekey and run in package batch
+//	guarded.go     the commands of the databases 1 to 15, which are in package onekey and run in package batch
 //	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
-//	publish.go     PUBLISH, also after the commit of a script or transaction
+//	publish.go     PUBLISH
+//	effects.go     the messages, refusals and undeclared keys of a script or transaction
 //	sentinel.go    SENTINEL; package sentinel chooses the nodes, and sentinel_port.go serves --sentinel-listen
 //	failover.go    announces switches, and sends clients to other nodes
 //	unsupported.go counts refused commands, with the reasons of package refusal
@@ -30,8 +32,8 @@
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //	check_trial.go executes their writes, to meet the limits
 //
-// A new command that only reads needs an entry in onekey.Readers, and one that changes a key an entry in syntax.Writers.
-// Any other needs a line in the table and a handler. The handler checks the arguments, starts requests with call.get and its
+// A new command needs a row in package commands. If it only reads, its code goes into onekey.Readers, and if it changes a key, into
+// syntax.Writers. Any other needs an entry in directHandlers. The handler checks the arguments, starts requests with call.get and its
 // like, and sets call.reply, which writes the reply when all requests have ended.
 //
 // The package reads the protocol itself. The usual library, tidwall/redcon, has no limit for the size of a command,

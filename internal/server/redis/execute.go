@@ -8,6 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -17,7 +18,7 @@ import (
 func (t *session) execute(args [][]byte) error {
 	t.server.commands.Add(1)
 	var memory [32]byte
-	c := &call{session: t, resp: t.resp, database: t.selected(), text: "OK"}
+	c := &call{session: t, resp: t.resp, database: t.database(), text: "OK"}
 	c.command = t.table()[string(syntax.Lower(args[0], &memory))]
 	if t.listed != nil && !syntax.Is(args[0], "sentinel") {
 		t.cancelListing()
@@ -25,7 +26,7 @@ func (t *session) execute(args [][]byte) error {
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
 	line := t.check(c, args)
-	if line == "" && c.keys == 0 && c.command.flags&quick == 0 {
+	if line == "" && c.keys == 0 && !c.command.Has(commands.Quick) {
 		t.beforeWait() // it may check a secret, run a script or describe all connections
 	}
 	if !t.enqueue(c) {
@@ -45,12 +46,23 @@ func (t *session) execute(args [][]byte) error {
 	return t.ends
 }
 
-// selected returns the database of the next command.
-func (t *session) selected() uint8 {
+// nextSelected returns the client's number for the database of the next command.
+func (t *session) nextSelected() uint8 {
 	if t.transaction != nil {
 		return t.transaction.selected
 	}
-	return t.database
+	return t.selected
+}
+
+// database returns the stored database of the next command.
+func (t *session) database() uint8 { return t.server.databaseOf(t.nextSelected()) }
+
+// numberOf returns the number under which the client finds a stored database. ok is false if Options.Database0 hides it.
+func (t *session) numberOf(database uint8) (number uint8, ok bool) {
+	if database == t.server.Database0 && database != t.selected {
+		return 0, true
+	}
+	return database, database == t.server.databaseOf(database)
 }
 
 // table returns the commands of the selected database.
@@ -58,7 +70,7 @@ func (t *session) table() map[string]*command {
 	if t.atSentinelPort {
 		return t.server.sentinelTable
 	}
-	return t.server.catalogue.tableOf(t.selected(), t.server.LocalConditions)
+	return t.server.catalogue.tableOf(t.database(), t.server.LocalConditions)
 }
 
 // check returns the error line for a command that is not executed, or nothing.
@@ -69,12 +81,12 @@ func (t *session) check(c *call, args [][]byte) string {
 		return unknownCommand(args) + "(this is the Sentinel port, which has no keys)"
 	case cmd == nil:
 		return unknownCommand(args)
-	case !syntax.HasArity(args, cmd.arity):
-		return syntax.WrongArity(cmd.name)
-	case t.onlyListens() && !isForSubscribers(cmd.name):
-		return "ERR Can't execute '" + cmd.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+	case !syntax.HasArity(args, cmd.Arity):
+		return syntax.WrongArity(cmd.Name)
+	case t.onlyListens() && !isForSubscribers(cmd.Name):
+		return "ERR Can't execute '" + cmd.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
-	if t.access != nil && cmd.flags&open == 0 {
+	if t.access != nil && !cmd.Has(commands.Open) {
 		if err := t.allows(t.server.needs.user, ""); err != nil {
 			return refusalOf(err)
 		}
@@ -85,12 +97,12 @@ func (t *session) check(c *call, args [][]byte) string {
 		}
 	}
 	for arg := range cmd.keysIn(args) {
-		if len(arg) == 0 && cmd.flags&countsKeys != 0 {
+		if len(arg) == 0 && cmd.IsScript() {
 			continue // a placeholder, which the script cannot use
 		}
 		key, err := rules.KeyOf(arg)
 		if err != nil { // Redis takes empty and long keys
-			c.countRefusal(cmd.name, refusal.Limit)
+			c.countRefusal(cmd.Name, refusal.Limit)
 		} else if t.access != nil {
 			err = t.mayUse(cmd, c.database, key)
 		}
@@ -101,10 +113,10 @@ func (t *session) check(c *call, args [][]byte) string {
 			c.key = key
 		}
 	}
-	if cmd.flags&(lists|barrier) != 0 {
+	if cmd.Has(commands.Lists | commands.Barrier) {
 		c.keys = allKeys
 	}
-	c.writes = c.writes || cmd.flags&(writes|barrier) != 0
+	c.writes = c.writes || cmd.Has(commands.Writes|commands.Barrier)
 	t.describeOrder(c, args)
 	return ""
 }
@@ -112,9 +124,9 @@ func (t *session) check(c *call, args [][]byte) string {
 // keysIn returns the keys in the arguments of a command.
 func (cmd *command) keysIn(args [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		first, last, step := cmd.first, cmd.last, cmd.step
+		first, last, step := cmd.Keys.Positions()
 		switch {
-		case cmd.flags&countsKeys != 0:
+		case cmd.IsScript():
 			n, _ := countKeys(args)
 			first, last, step = 3, 2+n, 1
 		case first == 0, first >= len(args): // MEMORY has a key only in some forms
@@ -173,12 +185,12 @@ func (c *call) allows(need users.Need, keys string) bool {
 
 // mayUse returns a *rules.Refused if the client may not use a command with a key.
 func (t *session) mayUse(cmd *command, database uint8, key core.Key) error {
-	if cmd.flags&reads != 0 {
+	if cmd.Has(commands.Reads) {
 		if err := t.allows(t.server.needs.read.In(database), key.String()); err != nil {
 			return err
 		}
 	}
-	if cmd.flags&writes != 0 {
+	if cmd.Has(commands.Writes) {
 		return t.allows(t.server.needs.write.In(database), key.String())
 	}
 	return nil

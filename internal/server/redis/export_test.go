@@ -1,16 +1,11 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-
 // Commands returns the names of all commands of a database, and whether each is refused.
-func Commands(database int) map[string]bool {
-	table := newTable()
-	if database != 0 {
-		table = newGuardedTable(onekey.NewTable())
-	}
+func Commands(database uint8) map[string]bool {
+	k := newCatalogue()
 	out := map[string]bool{}
-	for name, cmd := range table {
-		out[name] = cmd.flags&refused != 0
+	for name, cmd := range k.tableOf(database, false) {
+		out[name] = cmd.refused
 	}
 	return out
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -28,21 +27,11 @@ const (
 	flushSpaceWait = 5 * time.Minute
 	// flushIdlePause is the shortest pause after a pass in which all deletes have lacked space.
 	flushIdlePause = 2 * time.Second
-
-	useFlushable = "keep the cache in a database from 2 to 15, or delete the keys that SCAN finds"
 )
-
-func flushCommand() command {
-	return command{"flushdb", -1, lists | writes, 0, 0, 0, flushDB, "deletes all keys one by one, in databases 2 to 15"}
-}
-
-func canFlush(database uint8) bool { return database > core.DefaultDatabase }
 
 // flushDB replies when all keys are deleted, also with ASYNC: in Redis no later command sees them. It goes on if the client disconnects.
 func flushDB(c *call, args [][]byte) {
 	switch {
-	case !canFlush(c.database):
-		c.unsupported(refusal.Flush, refusalFor("flushdb", "database 1 has the locks of all interfaces; "+useFlushable))
 	case len(args) > 2, len(args) == 2 && !syntax.Is(args[1], "sync") && !syntax.Is(args[1], "async"):
 		c.fail(syntax.ErrSyntax)
 	case c.allows(c.session.server.needs.write.In(c.database), ""):

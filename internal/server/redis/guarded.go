@@ -1,70 +1,22 @@
 package redis
 
 import (
-	"maps"
 	"slices"
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-// newGuardedTable returns the commands of the databases with guarded keys. Those without a key are the same as in database 0.
-func newGuardedTable(specs onekey.Table) map[string]*command {
-	table := newTable()
-	about := map[string]string{ // of the commands that differ from database 0
-		"set":           "replaces a value; with NX, XX, EX, PX, EXAT, PXAT, KEEPTTL and GET",
-		"msetnx":        "sets several values if none of the keys exists",
-		"rename":        "moves a value to another key in one step",
-		"renamenx":      "RENAME unless the new key exists",
-		"append":        "adds to the end of a value",
-		"setrange":      "replaces part of a value",
-		"incrbyfloat":   "adds a fraction to a number",
-		"hincrbyfloat":  "adds a fraction to the number in a field",
-		"spop":          "removes random members from a set",
-		"srandmember":   "random members of a set",
-		"guard.version": "the value of a key and its version, which is a fencing token",
-	}
-	for _, writer := range syntax.Writers() {
-		if about[writer.Name] == "" {
-			about[writer.Name] = writer.About
-		}
-	}
-	maps.Copy(about, sortedSetCommands())
-	for name, spec := range specs {
-		cmd := &command{name, spec.Arity, queues, 1, 1, 1, runAsJob(spec), table[name].about}
-		if text, ok := about[name]; ok {
-			cmd.about = text
-		}
-		if spec.Step > 0 {
-			cmd.last, cmd.step = max(-1, spec.Arity-1), spec.Step
-		}
-		if spec.Access&onekey.Reads != 0 {
-			cmd.flags |= reads
-		}
-		if spec.Access&onekey.Writes != 0 {
-			cmd.flags |= writes
-		}
-		if spec.IsAtomic() {
-			cmd.flags |= joinsKeys
-		}
-		table[name] = cmd
-	}
-	for _, cmd := range slices.Concat(scriptCommands(), watchCommands(), refusedWithGuardedKeys()) {
-		table[cmd.name] = &cmd
-	}
-	table["flushdb"] = new(flushCommand())
-	return table
-}
-
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
-func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
+func runAsJob(spec *onekey.Spec) handler {
 	return func(c *call, args [][]byte) {
-		if c.keys > 1 && c.session.transaction == nil && !spec.IsAtomic() {
+		if c.keys > 1 && c.session.transaction == nil && !spec.Has(commands.Atomic) {
 			c.runForEachKey(spec, args)
 			return
 		}
@@ -119,7 +71,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
-	if cmd.Branches || c.command.name == "exec" {
+	if cmd.Branches || c.command.Name == "exec" {
 		cmd = c.collectEffects().Collect(cmd)
 		cmd.Apply = c.timed(cmd.Apply)
 	}
@@ -132,23 +84,41 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
-	case len(cmd.Others) > 0 && !batch.FitsReceipt(cmd.Keys()):
-		c.unsupported(refusal.Limit, tooLongKeys())
+	case len(cmd.Others) > 0 && batch.CheckKeys(cmd.Keys()) != "":
+		c.unsupported(refusal.Limit, batch.CheckKeys(cmd.Keys()))
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
 		c.startJob(cmd, size, keep)
 	default:
-		keep(c.session.server.Batches.ApplyWithoutKey(cmd))
-		c.awaitTurnToPublish()
-		c.reserve(core.OpGuardedGet, int64(reply.Size()))
+		c.runWithoutKey(cmd, size, keep)
 	}
 	return &reply
+}
+
+// runWithoutKey is startJob for a script or transaction that names no key.
+func (c *call) runWithoutKey(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+	reply := c.session.server.Batches.ApplyWithoutKey(cmd)
+	if reply.Kind != onekey.KindDiscarded {
+		then(reply)
+		c.awaitTurnToPublish()
+		c.reserve(core.OpGuardedGet, int64(reply.Size()))
+		return
+	}
+	// The call has not waited for any other, because it seemed to have no key.
+	first := reply.UnreadKeys()[0]
+	c.becomeBarrier(core.NewKey(first))
+	c.startJobWith(cmd, reply.UnreadKeys(), size, then)
 }
 
 // startJob starts a command that needs size bytes, and passes its reply to then unless the job fails. It returns false if the
 // call has failed already. Only a handler may call it.
 func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply)) bool {
+	return c.startJobWith(cmd, nil, size, then)
+}
+
+// startJobWith is startJob for a command that is known to need some keys which it has not declared.
+func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, then func(onekey.Reply)) bool {
 	op := core.OpGuardedWrite
 	if cmd.ReadOnly {
 		op = core.OpGuardedGet
@@ -158,9 +128,13 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		return false
 	}
 	cmd.Apply = c.reserving(op, cmd.Apply)
-	c.addJob(&batch.Job{Command: cmd, Quick: c.isQuick(size)}, func(r batch.Result) {
+	j := &batch.Job{Command: cmd, Quick: c.isQuick(size)}
+	if unread != nil {
+		j.Extend(unread) // one key always fits
+	}
+	c.addJob(j, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfCommand(op, &cmd, &r))
+			c.failWith(op, r.Code, failureOfCommand(op, &j.Command, &r))
 		} else {
 			then(r.Reply)
 		}
@@ -176,7 +150,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 
 // isQuick returns batch.Job.Quick for a job of the call that needs size bytes.
 func (c *call) isQuick(size int64) bool {
-	switch c.command.name {
+	switch c.command.Name {
 	case "srandmember", "zrandmember": // a negative count may repeat the members very often
 		return false
 	}
@@ -205,7 +179,7 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 func (t *session) runJobs() {
 	switch {
 	case len(t.jobs) == 0:
-	case t.server.isUnordered(t.jobs[0].Database): // then all are, because any other call waits for the unordered ones, and they for it
+	case t.needsKeyOrder():
 		if t.keyOrder == nil {
 			t.keyOrder = newKeyOrder(t.server.Batches)
 		}
@@ -214,6 +188,20 @@ func (t *session) runJobs() {
 		t.server.Batches.Start(t.server.Batches.Add(t.jobs...))
 	}
 	t.jobs = nil
+}
+
+// needsKeyOrder reports whether the jobs that were started go through the keyOrder. They are all ordinary, all unordered, or all for one
+// other database, because calls of different kinds wait for each other.
+func (t *session) needsKeyOrder() bool {
+	database := t.jobs[0].Database
+	switch {
+	case database == 0:
+		return false
+	case t.server.isUnordered(database), t.keyOrder != nil && t.keyOrder.isBusy():
+		return true
+	}
+	// A script may have to run again with further keys, and the jobs behind it must wait for that.
+	return slices.ContainsFunc(t.jobs, func(j *batch.Job) bool { return j.Branches })
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the
@@ -234,8 +222,8 @@ func (c *call) reserving(op core.Op, apply onekey.Apply) onekey.Apply {
 }
 
 // runForEachKey executes MGET, MSET, DEL or EXISTS for each key on its own.
-func (c *call) runForEachKey(spec onekey.Spec, args [][]byte) {
-	if (len(args)-1)%spec.Step != 0 {
+func (c *call) runForEachKey(spec *onekey.Spec, args [][]byte) {
+	if (len(args)-1)%spec.Step() != 0 {
 		c.fail(syntax.WrongArity(spec.Name))
 		return
 	}
@@ -262,7 +250,7 @@ func (c *call) runForEachKey(spec onekey.Spec, args [][]byte) {
 		then = func(_ int, r onekey.Reply) { sum.Add(r.Number) }
 	}
 	for i := range c.keys {
-		one := cloneAll(slices.Concat(args[:1], args[1+i*spec.Step:][:spec.Step]))
+		one := cloneAll(slices.Concat(args[:1], args[1+i*spec.Step():][:spec.Step()]))
 		cmd, _ := spec.Parse(one) // it has one key and the right number of arguments
 		if !c.startJob(cmd, sizeOf(one), func(r onekey.Reply) { then(i, r) }) {
 			return

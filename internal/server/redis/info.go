@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime/metrics"
@@ -9,24 +10,11 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
-
-func infoCommands() []command {
-	return []command{
-		{"info", -1, 0, 0, 0, 0, info, "information about the node, for tools that expect it"},
-		{"config", -2, 0, 0, 0, 0, config, "only GET"},
-		{"command", -1, 0, 0, 0, 0, describeCommands, "COUNT, LIST, INFO, DOCS and GETKEYS"},
-		{"role", 1, 0, 0, 0, 0, role, "master, because every node accepts writes"},
-		{"time", 1, queues, 0, 0, 0, tell, "the node's time"},
-		{"cluster", -2, 0, 0, 0, 0, cluster, "not supported: any node serves any key"},
-		{"readonly", 1, quick, 0, 0, 0, ignore, "OK, because any node serves reads"},
-		{"readwrite", 1, quick, 0, 0, 0, ignore, "OK, because any node serves writes"},
-		{"memory", -2, reads, 2, 2, 1, memoryUsage, "only USAGE: the bytes of a key in one replica"},
-	}
-}
 
 // ignore leaves the reply OK.
 func ignore(*call, [][]byte) {}
@@ -76,13 +64,13 @@ func info(c *call, args [][]byte) {
 	}
 	keyspace := ""
 	if wanted("Keyspace") {
-		keyspace = s.describeKeys(&st)
+		keyspace = c.session.describeKeys(&st)
 	}
 	sections := []infoSection{
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:%s\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
 			redisVersion, s.Version, c.session.mode(), os.Getpid(), uptime, uptime/(24*3600))},
-		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.List()))},
-		{"Memory", s.describeMemory(evictionPolicy(st.Caches, c.session.database)) + describeCaches(st.Caches)},
+		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", len(s.open.List()), s.MaxClients)},
+		{"Memory", s.describeMemory(evictionPolicy(st.Caches, c.database)) + c.session.describeCaches(st.Caches)},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
 		{"Stats", fmt.Sprintf("total_commands_processed:%d\nevicted_keys:%d\n", s.commands.Load(), countEvictions(st.Caches))},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
@@ -115,18 +103,20 @@ func (s *Server) describeMemory(policy string) string {
 
 // describeKeys returns a line for each database with its number of keys, which is estimated from this node's share. Like Redis
 // it has no line for an empty database. Tools need the two other fields, which are not counted here.
-func (s *Server) describeKeys(st *core.ClusterStatus) string {
+func (t *session) describeKeys(st *core.ClusterStatus) string {
+	s := t.server
 	layout := st.Layouts.Reading()
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
-	var lines strings.Builder
+	var lines [core.MaxDatabase + 1]string
 	for database, stored := range s.StoredKeys() {
-		if stored > 0 {
-			fmt.Fprintf(&lines, "db%d:keys=%d,expires=0,avg_ttl=0\n", database, stored*uint64(layout.Partitions())/uint64(layout.Load(st.Self)))
+		if number, visible := t.numberOf(uint8(database)); visible && stored > 0 {
+			keys := stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
+			lines[number] = fmt.Sprintf("db%d:keys=%d,expires=0,avg_ttl=0\n", number, keys)
 		}
 	}
-	return lines.String()
+	return strings.Join(lines[:], "")
 }
 
 // countMembers returns the number of members, this node included.
@@ -161,8 +151,9 @@ func config(c *call, args [][]byte) {
 	for _, setting := range [][2]string{
 		{"appendonly", durable},
 		{"databases", fmt.Sprint(core.MaxDatabase + 1)},
+		{"maxclients", fmt.Sprint(c.session.server.MaxClients)},
 		{"maxmemory", fmt.Sprint(c.session.server.MaxMemory)},
-		{"maxmemory-policy", evictionPolicy(c.session.server.Backend.Status().Caches, c.session.database)},
+		{"maxmemory-policy", evictionPolicy(c.session.server.Backend.Status().Caches, c.database)},
 		{"proto-max-bulk-len", fmt.Sprint(c.session.server.Limits.MaxValueBytes)},
 		{"save", ""},
 		{"slowlog-log-slower-than", fmt.Sprint(top.SlowTime.Microseconds())},
@@ -207,7 +198,7 @@ func describeCommands(c *call, args [][]byte) {
 		c.reply = func(_ *call, w *writer) {
 			w.array(len(all))
 			for _, cmd := range all {
-				w.text(cmd.name)
+				w.text(cmd.Name)
 			}
 		}
 	case syntax.Is(args[1], "docs"):
@@ -227,11 +218,11 @@ func describeCommands(c *call, args [][]byte) {
 func supported(table map[string]*command) []*command {
 	var all []*command
 	for _, cmd := range table {
-		if cmd.flags&refused == 0 {
+		if !cmd.refused {
 			all = append(all, cmd)
 		}
 	}
-	slices.SortFunc(all, func(a, b *command) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(all, func(a, b *command) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -244,17 +235,18 @@ func (c *call) replyInfos(all []*command) {
 				continue
 			}
 			w.array(10)
-			w.text(cmd.name)
-			w.integer(int64(cmd.arity))
+			w.text(cmd.Name)
+			w.integer(int64(cmd.Arity))
 			w.set(1)
-			if cmd.flags&writes != 0 {
+			if cmd.Has(commands.Writes) {
 				w.status("write")
 			} else {
 				w.status("readonly")
 			}
-			w.integer(int64(cmd.first))
-			w.integer(int64(cmd.last))
-			w.integer(int64(cmd.step))
+			first, last, step := cmd.Keys.Positions()
+			w.integer(int64(first))
+			w.integer(int64(last))
+			w.integer(int64(step))
 			for range 4 { // categories of rights, tips, further positions of keys, subcommands
 				w.array(0)
 			}
@@ -265,10 +257,10 @@ func (c *call) replyInfos(all []*command) {
 func writeDocs(w *writer, all []*command) {
 	w.mapping(len(all))
 	for _, cmd := range all {
-		w.text(cmd.name)
+		w.text(cmd.Name)
 		w.mapping(1)
 		w.text("summary")
-		w.text(cmd.about)
+		w.text(cmp.Or(cmd.About, cmd.WhyNot))
 	}
 }
 
@@ -278,10 +270,10 @@ func (c *call) replyKeys(cmd *command, args [][]byte) {
 	case cmd == nil:
 		c.fail("ERR Invalid command specified")
 		return
-	case !syntax.HasArity(args, cmd.arity):
+	case !syntax.HasArity(args, cmd.Arity):
 		c.fail("ERR Invalid number of arguments specified for command")
 		return
-	case cmd.first == 0 && cmd.flags&countsKeys == 0:
+	case cmd.Keys == commands.NoKey:
 		c.fail("ERR The command has no key arguments")
 		return
 	}

@@ -24,10 +24,11 @@ func countEvictions(caches []core.CacheStatus) (n uint64) {
 }
 
 // describeCaches returns a line of INFO for each database with a size limit.
-func describeCaches(caches []core.CacheStatus) string {
+func (t *session) describeCaches(caches []core.CacheStatus) string {
 	var lines strings.Builder
 	for _, c := range caches {
-		fmt.Fprintf(&lines, "cache_db%d:bytes=%d,limit=%d,keys=%d,evicted_keys=%d,tombstones=%d\n", c.Database, c.Bytes, c.Limit, c.Keys, c.Evictions, c.Tombstones)
+		number, _ := t.numberOf(c.Database) // only database 0 can be hidden
+		fmt.Fprintf(&lines, "cache_db%d:bytes=%d,limit=%d,keys=%d,evicted_keys=%d,tombstones=%d\n", number, c.Bytes, c.Limit, c.Keys, c.Evictions, c.Tombstones)
 	}
 	return lines.String()
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -19,10 +20,25 @@ func TestKeysOfTheClusterAreEstimated(t *testing.T) {
 		stored uint64
 		want   string
 	}{{"n1", 500, "db0:keys=1000,expires=0,avg_ttl=0\n"}, {"n1", 0, ""}, {"spare", 0, ""}} {
-		s := &Server{Options: Options{StoredKeys: func() []uint64 { return []uint64{test.stored} }}}
+		s := &session{server: &Server{Options: Options{StoredKeys: func() []uint64 { return []uint64{test.stored} }}}}
 		st := core.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		if got := s.describeKeys(&st); got != test.want {
 			t.Errorf("%s with %d keys: %q, want %q", test.node, test.stored, got, test.want)
+		}
+	}
+}
+
+func TestKeyspaceHasTheNumbersOfTheClient(t *testing.T) {
+	layout, err := ring.Form(16, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	st := core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	server := &Server{Options: Options{Database0: 2, StoredKeys: func() []uint64 { return []uint64{10, 11, 12} }}}
+	for selected, want := range []string{"db0:keys=12 db1:keys=11 ", "db0:keys=12 db1:keys=11 ", "db1:keys=11 db2:keys=12 "} {
+		s := &session{server: server, input: input{selected: uint8(selected)}}
+		if got := strings.ReplaceAll(s.describeKeys(&st), ",expires=0,avg_ttl=0\n", " "); got != want {
+			t.Errorf("in database %d: %q, want %q", selected, got, want)
 		}
 	}
 }

@@ -91,11 +91,10 @@ const (
 	// maxQuickJobBytes limits the memory of a command for a guarded key that an event loop applies.
 	maxQuickJobBytes = jobBytes + 8<<10
 
-	// maxTransactionBytes limits the memory of the commands in a transaction, and maxTransactionScripts the scripts among them.
+	// maxTransactionBytes limits the memory of the commands in a transaction.
 	// With guarded keys, the limit has space for onekey.MaxValuesBytes, and for three commands for each key.
 	maxTransactionBytes        = 4 << 20
 	maxGuardedTransactionBytes = 12 << 20
-	maxTransactionScripts      = 4
 
 	// maxLists limits the commands that list keys at the same time, since each of them asks many nodes.
 	maxLists = 64

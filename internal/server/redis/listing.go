@@ -27,15 +27,6 @@ const (
 	cursorShift = 64 - 53
 )
 
-func listingCommands() []command {
-	return []command{
-		{"scan", -2, lists, 0, 0, 0, scan, "some keys; with MATCH, COUNT and TYPE"},
-		{"keys", 2, lists, 0, 0, 0, keys, "all keys that match a pattern"},
-		{"dbsize", 1, lists, 0, 0, 0, dbsize, "the number of keys, which are counted one by one"},
-		{"randomkey", 1, lists, 0, 0, 0, randomKey, "any key"},
-	}
-}
-
 // listing reads keys on a goroutine of its own. Listing can take long, and asks many nodes.
 type listing struct {
 	call    *call

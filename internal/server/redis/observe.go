@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -181,13 +182,13 @@ func (c *call) endObserving() {
 	}
 
 	// Other commands without keys, such as WAIT and AUTH, take long on purpose.
-	isScript := c.command.flags&countsKeys != 0
-	worksOnKeys := !c.key.IsZero() || c.command.flags&lists != 0 || isScript
+	isScript := c.command.IsScript()
+	worksOnKeys := !c.key.IsZero() || c.command.Has(commands.Lists) || isScript
 	if o.took < top.SlowTime || !worksOnKeys {
 		return
 	}
 	slow := top.Request{
-		Sender: o.sender, Operation: strings.ToUpper(c.command.name), Target: top.Target{Space: c.database, Name: c.key.Bytes()},
+		Sender: o.sender, Operation: strings.ToUpper(c.command.Name), Target: top.Target{Space: c.database, Name: c.key.Bytes()},
 		Bytes: o.bytes, Code: cmp.Or(o.code, core.CodeOK), Measured: o.slowest,
 	}
 	slow.Took = o.took
@@ -199,6 +200,6 @@ func (c *call) endObserving() {
 
 // logDone logs a call with the level debug. It leaves out the other arguments and the reply, which may have values.
 func (c *call) logDone() {
-	c.session.server.Logger.Debug("request done", slog.String("command", c.command.name), rules.KeyAttr(c.key),
+	c.session.server.Logger.Debug("request done", slog.String("command", c.command.Name), rules.KeyAttr(c.key),
 		slog.Int("database", int(c.database)), slog.Bool("failed", c.failure != ""), slog.Duration("took", c.observed.took))
 }

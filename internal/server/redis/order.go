@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 )
 
 // The commands of a connection run at the same time wherever the order that their database promises allows it. A command that
@@ -19,7 +20,7 @@ func (s *Server) isUnordered(database uint8) bool { return slices.Contains(s.Uno
 
 // describeOrder sets the fields that the order of a call depends on, beside those that check has set.
 func (t *session) describeOrder(c *call, args [][]byte) {
-	isExec := c.command.name == "exec"
+	isExec := c.command.Name == "exec"
 	switch {
 	case c.keys == 0, c.keys == allKeys:
 	case t.transaction != nil && !isExec:
@@ -33,7 +34,7 @@ func (t *session) describeOrder(c *call, args [][]byte) {
 		c.atomic = true
 	default:
 		c.keySet = newKeySet(slices.Collect(c.command.keysIn(args)))
-		c.atomic = c.command.flags&(countsKeys|joinsKeys) != 0
+		c.atomic = c.command.Has(commands.Atomic)
 	}
 }
 
@@ -62,6 +63,17 @@ func (t *session) awaitTurn(c *call) {
 	if blocker != nil {
 		t.waitWhile(func() bool { return !t.closed && t.blockerOf(c) != nil })
 	}
+}
+
+// becomeBarrier waits until all earlier calls have ended, and makes later ones wait for c. It is for a call that turns out to have keys.
+func (c *call) becomeBarrier(first core.Key) {
+	t := c.session
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waitWhile(func() bool { return t.running > 1 })
+	c.keys = allKeys
+	c.key = first
+	c.writes = true
 }
 
 // blockerOf returns a call that must end before c begins, or nil. The caller holds t.mu.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -132,23 +133,38 @@ type operation struct {
 	form string // MGET, APPEND, EVAL or MULTI
 	keys []string
 	word string
+	// undeclared is the number of keys at the end that EVAL names only in its arguments.
+	undeclared int
 }
 
 // randomOperations returns operations that often have the keys of the one before them.
-func randomOperations(seed uint64) (all []operation) {
+// With overtaking, no command declares a key that an earlier script has used without declaring it.
+func randomOperations(seed uint64, overtaking bool) (all []operation) {
 	random := rand.New(rand.NewPCG(seed, 2))
 	pool := []string{"a", "b", "c", "d", "e"}
 	count := 1
 	swap := func(i, j int) { pool[i], pool[j] = pool[j], pool[i] }
-	for i := range 32 {
+	const operations = 32
+	for i := range operations {
 		if random.IntN(2) == 0 {
 			random.Shuffle(len(pool), swap)
 			count = 1 + random.IntN(3)
 		}
 		random.Shuffle(count, swap)
-		o := operation{[]string{"MGET", "APPEND", "EVAL", "MULTI"}[random.IntN(4)], append([]string{}, pool[:count]...), fmt.Sprint(i, ",")}
-		if o.form == "APPEND" {
+		o := operation{form: []string{"MGET", "APPEND", "EVAL", "MULTI"}[random.IntN(4)], keys: slices.Clone(pool[:count]), word: fmt.Sprint(i, ",")}
+		switch {
+		case overtaking && i >= operations-4:
+			o.form = "EVAL"
+			o.keys = append(o.keys, pool[count])
+			o.undeclared = 1
+			if i < operations-1 {
+				o.keys[count] = "shared"
+			}
+		case o.form == "APPEND":
 			o.keys = o.keys[:1]
+		case o.form == "EVAL" && !overtaking && random.IntN(2) == 0:
+			o.keys = append(o.keys, pool[count])
+			o.undeclared = []int{1, 1, len(o.keys)}[random.IntN(3)]
 		}
 		all = append(all, o)
 	}
@@ -156,7 +172,7 @@ func randomOperations(seed uint64) (all []operation) {
 }
 
 func (o operation) text() string {
-	const script = "local r = {} for i, key in ipairs(KEYS) do r[i] = redis.call('append', key, ARGV[1]) end return r"
+	const script = "local r = {} for i = 2, #ARGV do r[i-1] = redis.call('append', ARGV[i], ARGV[1]) end return r"
 	var appends strings.Builder
 	for _, key := range o.keys {
 		fmt.Fprintf(&appends, "APPEND %s %s\r\n", key, o.word)
@@ -165,7 +181,8 @@ func (o operation) text() string {
 	case "MGET":
 		return "MGET " + strings.Join(o.keys, " ") + "\r\n"
 	case "EVAL":
-		return fmt.Sprintf("EVAL %q %d %s %s\r\n", script, len(o.keys), strings.Join(o.keys, " "), o.word)
+		declared := o.keys[:len(o.keys)-o.undeclared]
+		return fmt.Sprintf("EVAL %q %d %s %s %s\r\n", script, len(declared), strings.Join(declared, " "), o.word, strings.Join(o.keys, " "))
 	case "MULTI":
 		return "MULTI\r\n" + appends.String() + "EXEC\r\n"
 	}
@@ -245,7 +262,7 @@ func TestOrderAgainstModel(t *testing.T) {
 			t.Run(fmt.Sprint(name, "-seed-", seed), func(t *testing.T) {
 				withStepper(t, func(b *stepper) {
 					b.server.Unordered = unordered
-					store, operations := newFaultyStore(b, seed, int(seed%3)*10), randomOperations(seed)
+					store, operations := newFaultyStore(b, seed, int(seed%3)*10), randomOperations(seed, unordered != nil)
 					store.compare(operations, store.play(operations, 25), seen)
 					seen["seeds"]++
 				})
@@ -271,7 +288,7 @@ func TestSameKeysShareOneWrite(t *testing.T) {
 			var operations []operation
 			for i := range 10 {
 				operations = append(operations,
-					operation{"EVAL", []string{"a", "b"}, fmt.Sprint(2*i, ",")}, operation{"MULTI", []string{"b", "a"}, fmt.Sprint(2*i+1, ",")})
+					operation{"EVAL", []string{"a", "b"}, fmt.Sprint(2*i, ","), 0}, operation{"MULTI", []string{"b", "a"}, fmt.Sprint(2*i+1, ","), 0})
 			}
 			store := newFaultyStore(b, 0, 0)
 			store.compare(operations, store.play(operations, 0), map[string]int{})

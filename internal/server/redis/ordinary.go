@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -14,33 +15,15 @@ import (
 
 // In database 0, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
 
-// newOrdinaryTable returns the commands of database 0. conditions is Options.LocalConditions.
-func newOrdinaryTable(specs onekey.Table, conditions bool) map[string]*command {
-	table := newTable()
-	for name, spec := range specs {
-		if cmd := table[name]; cmd.flags&refused == 0 && !spec.IsAtomic() {
-			cmd.flags |= queues
-			cmd.run = directlyOrAsJob(spec, cmd.run, conditions)
-		}
-	}
-	if conditions {
-		guarded := newGuardedTable(specs)
-		table["set"].about = guarded["set"].about
-		table["setnx"], table["hsetnx"] = guarded["setnx"], guarded["hsetnx"]
-		for _, cmd := range scriptCommands() {
-			table[cmd.name] = &cmd
-		}
-	}
-	return table
-}
+const noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would not work as a lock"
 
 // directlyOrAsJob returns a handler that calls directly, unless the command has a condition or is part of a transaction.
-func directlyOrAsJob(spec onekey.Spec, directly func(*call, [][]byte), conditions bool) func(*call, [][]byte) {
+func directlyOrAsJob(spec *onekey.Spec, directly handler, conditions bool) handler {
 	asJob, isSet := runAsJob(spec), spec.Name == "set"
 	return func(c *call, args [][]byte) {
 		switch conditional := isSet && hasCondition(args[3:]); {
 		case conditional && !conditions:
-			c.unsupported(refusal.NeedsConditions, noConditions)
+			c.unsupported(refusal.NeedsConditions, noConditions+commands.Conditions.Advice())
 		case conditional, c.session.transaction != nil:
 			asJob(c, args)
 		default:

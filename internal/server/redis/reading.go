@@ -10,28 +10,27 @@ import (
 // fewNames is for how many names it is faster not to read all fields.
 const fewNames = 16
 
-// readingCommands returns the commands of database 0 that only read. Their handlers fetch the keys, and leave arguments
+// readingHandlers returns the handlers of database 0 for the commands that only read. They fetch the keys, and leave arguments
 // and replies to a onekey.Reader.
-func readingCommands() (all []command) {
+func readingHandlers() map[string]handler {
+	all := map[string]handler{}
 	for _, reader := range onekey.Readers() {
-		cmd := command{reader.Name, reader.Arity, reads, 1, 1, 1, nil, reader.About}
 		switch {
 		case reader.Form == onekey.KeyList:
-			cmd.last, cmd.run = -1, readValues(&reader)
+			all[reader.Name] = readValues(&reader)
 		case reader.Form == onekey.KeyCount:
-			cmd.last, cmd.run = -1, countExisting
+			all[reader.Name] = countExisting
 		case reader.Type == types.Set || reader.Type == types.Map:
-			cmd.run = readFields(&reader)
+			all[reader.Name] = readFields(&reader)
 		default:
-			cmd.run = readKey(&reader)
+			all[reader.Name] = readKey(&reader)
 		}
-		all = append(all, cmd)
 	}
 	return all
 }
 
 // readKey returns the handler of a command that needs a string, or the type and TTL of any key.
-func readKey(reader *onekey.Reader) func(*call, [][]byte) {
+func readKey(reader *onekey.Reader) handler {
 	replyTo := func(q onekey.Query) func(*call, *writer) {
 		return func(c *call, w *writer) { reader.Answer(output{w}, c.first.view(reader), q) }
 	}
@@ -69,7 +68,7 @@ func (r *request) view(reader *onekey.Reader) onekey.View {
 }
 
 // readFields returns the handler of a command for a set or hash.
-func readFields(reader *onekey.Reader) func(*call, [][]byte) {
+func readFields(reader *onekey.Reader) handler {
 	return func(c *call, args [][]byte) {
 		q, line := reader.Parse(args[2:])
 		if line != "" {
@@ -111,7 +110,7 @@ func replySize(fields []types.Field, names [][]byte) (n int64) {
 }
 
 // readValues returns the handler of MGET. It keeps only strings, so the reader sees a set or hash as a missing key.
-func readValues(reader *onekey.Reader) func(*call, [][]byte) {
+func readValues(reader *onekey.Reader) handler {
 	return func(c *call, args [][]byte) {
 		if !c.reserve(core.OpGet, int64(c.keys)*replyEntryBytes) {
 			return

@@ -87,7 +87,7 @@ func TestScriptsHaveAllCommands(t *testing.T) {
 		}
 	}
 	ordinary := redis.Commands(0)
-	for name, refused := range redis.Commands(1) {
+	for name, refused := range redis.Commands(2) {
 		if (!refused || !ordinary[name]) && !seen[name] {
 			t.Errorf("no script has %s", name)
 		}
@@ -99,7 +99,7 @@ func TestRefusals(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
 	for database := range 2 {
 		c.want("+OK", "SELECT", strconv.Itoa(database))
-		for name, refused := range redis.Commands(database) {
+		for name, refused := range redis.Commands(uint8(database)) {
 			if !refused {
 				continue
 			}
@@ -108,28 +108,6 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("%s: %s", name, got)
 			}
 			c.want("+PONG", "PING")
-		}
-	}
-}
-
-// The manual lists each command of database 0, and those that the other databases add.
-func TestManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/redis.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lists := func(heading, name string) bool {
-		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n#")
-		return regexp.MustCompile("`" + regexp.QuoteMeta(strings.ToUpper(name)) + "[` ]").MatchString(section)
-	}
-	guarded := redis.Commands(1)
-	for name, refused := range redis.Commands(0) {
-		if listed := lists("Commands", name); listed == refused {
-			t.Errorf("%s: refused is %v, and listed in docs/redis.md is %v", name, refused, listed)
-		}
-		if refused && !guarded[name] && !lists("Guarded keys", name) {
-			t.Errorf("docs/redis.md does not list %s for guarded keys", name)
 		}
 	}
 }

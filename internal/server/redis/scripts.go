@@ -5,22 +5,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
-
-func scriptCommands() []command {
-	const reading = reads | queues | countsKeys
-	return []command{
-		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a Lua script on the keys that it declares"},
-		{"eval_ro", -3, reading, 0, 0, 0, eval(loadScript), "EVAL for a script that only reads"},
-		{"evalsha", -3, reading | writes, 0, 0, 0, eval(findScript), "EVAL for a script that this node knows"},
-		{"evalsha_ro", -3, reading, 0, 0, 0, eval(findScript), "EVALSHA for a script that only reads"},
-		{"script", -2, 0, 0, 0, 0, manageScripts, "LOAD, EXISTS and FLUSH, for the scripts of this node"},
-	}
-}
 
 // countKeys returns the number of keys of EVAL, or an error line.
 func countKeys(args [][]byte) (n int, line string) {
@@ -54,11 +44,11 @@ func findScript(t *session, sha []byte) (*script.Script, string) {
 }
 
 // eval returns a handler that runs the script that find returns for the first argument.
-func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]byte) {
+func eval(find func(*session, []byte) (*script.Script, string)) handler {
 	return func(c *call, args [][]byte) {
 		keys, line := countKeys(args)
 		if keys > core.MaxTransactionKeys {
-			c.countRefusal(c.command.name, refusal.Limit)
+			c.countRefusal(c.command.Name, refusal.Limit)
 			line = onekey.TooManyKeys()
 		}
 		if line != "" {
@@ -71,7 +61,10 @@ func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]
 			return
 		}
 		rest := cloneAll(args[3:])
-		c.submit(s.Command(rest[:keys], rest[keys:], c.command.flags&writes == 0), sizeOf(args))
+		cmd := s.Command(script.Call{
+			Keys: rest[:keys], Args: rest[keys:], ReadOnly: !c.command.Has(commands.Writes), Database: c.database, Selected: c.session.nextSelected(),
+		})
+		c.submit(cmd, sizeOf(args))
 	}
 }
 

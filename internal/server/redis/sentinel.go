@@ -24,12 +24,6 @@ const nodeReplyBytes = 512
 
 const errNoSuchMaster = "ERR No such master with that name; use " + sentinel.DefaultName + ", a name of --sentinel-aliases, or the ID of a node in this datacentre"
 
-func sentinelCommands() []command {
-	return []command{
-		{"sentinel", -2, 0, 0, 0, 0, askSentinel, "names a serving node: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES"},
-	}
-}
-
 func askSentinel(c *call, args [][]byte) {
 	question := lowerName(args[1])
 	arities := map[string]int{"masters": 2, "get-master-addr-by-name": 3, "master": 3, "sentinels": 3, "replicas": 3, "slaves": 3}

@@ -11,14 +11,16 @@ import (
 func (s *Server) ServeSentinel(ln net.Listener) error { return s.sentinelConns.Serve(ln) }
 
 // newSentinelTable returns the commands of the Sentinel port.
-func newSentinelTable() map[string]*command {
-	all := newTable()
-	table := map[string]*command{"role": {"role", 1, 0, 0, 0, 0, roleOfSentinel, "sentinel, and the master names"}}
+func (k *catalogue) newSentinelTable() map[string]*command {
+	role := *k.find("role")
+	role.About = "sentinel, and the master names"
+	role.run = roleOfSentinel
+	table := map[string]*command{"role": &role}
 	for _, name := range []string{
 		"acl", "auth", "client", "command", "echo", "hello", "info", "ping", "quit", "reset", "sentinel",
 		"subscribe", "psubscribe", "unsubscribe", "punsubscribe",
 	} {
-		table[name] = all[name]
+		table[name] = k.find(name)
 	}
 	return table
 }

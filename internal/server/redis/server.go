@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -46,6 +47,9 @@ type Options struct {
 	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
 	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
 	Logger      *slog.Logger
+	MaxClients  int // the connections that the node accepts, for INFO
+	// Database0 is the database that clients get when they use database 0. All other options have the numbers of the stored databases.
+	Database0 uint8
 	// LocalConditions lets database 0 take NX, XX and scripts, and sends all its writes to the first live owner of their key.
 	LocalConditions bool
 	// Unordered has the databases, from 1 to 15, in which a command waits only for earlier ones with a common key.
@@ -94,7 +98,7 @@ func New(o Options) *Server {
 	s.scripts = script.NewEngine(s.catalogue.specs)
 	s.conns = frame.NewAsyncServer(s.serve)
 	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
-	s.sentinelTable = newSentinelTable()
+	s.sentinelTable = s.catalogue.newSentinelTable()
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
 	s.failover = &failover{server: s}
 	if o.Sentinel.Gossip != nil {
@@ -124,6 +128,9 @@ func (s *Server) Close() {
 	s.broker.Close()
 	s.background.Wait()
 }
+
+// databaseOf returns the stored database for a client's number.
+func (s *Server) databaseOf(number uint8) uint8 { return cmp.Or(number, s.Database0) }
 
 // ChannelStats returns the figures of publish and subscribe.
 func (s *Server) ChannelStats() pubsub.Stats { return s.broker.Stats() }

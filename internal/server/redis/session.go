@@ -84,11 +84,11 @@ type input struct {
 	listed  *time.Timer // see noteListing; nil unless the latest commands were SENTINEL
 	// delayed is true if a call since the last endBatch has waited for other keys. The calls behind it have then waited too.
 	delayed  bool
-	keyOrder *keyOrder // nil until the first job for a database of Options.Unordered
+	keyOrder *keyOrder // nil until the first job that needs it
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
-	database    uint8        // the selected one
+	selected    uint8        // the client's number for its database
 	resp        int          // version of the protocol
 	transaction *transaction // from MULTI until EXEC or DISCARD; otherwise nil
 	watch       *watch       // from WATCH until the transaction ends; otherwise nil

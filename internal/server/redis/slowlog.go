@@ -16,10 +16,6 @@ const (
 	slowEntryBytes = 512
 )
 
-func slowlogCommands() []command {
-	return []command{{"slowlog", -2, 0, 0, 0, 0, slowlog, "GET, LEN and RESET for the slow requests of this node, from all interfaces"}}
-}
-
 func slowlog(c *call, args [][]byte) {
 	s := c.session.server
 	var memory [32]byte

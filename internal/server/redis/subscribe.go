@@ -26,16 +26,6 @@ const (
 	checkRightsEvery = time.Second
 )
 
-func channelCommands() []command {
-	return []command{
-		{"publish", 3, barrier | queues, 0, 0, 0, publish, "sends a message to the subscribers at all nodes, and counts those at this node"},
-		{"subscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Channel), "receives the messages of the given channels"},
-		{"psubscribe", -2, 0, 0, 0, 0, subscribe(pubsub.Pattern), "receives the messages of the channels that match the given patterns"},
-		{"unsubscribe", -1, 0, 0, 0, 0, unsubscribe(pubsub.Channel), "ends SUBSCRIBE"},
-		{"punsubscribe", -1, 0, 0, 0, 0, unsubscribe(pubsub.Pattern), "ends PSUBSCRIBE"},
-	}
-}
-
 // isNotification reports whether a channel or pattern is one on which Redis itself reports changes of keys.
 func isNotification(name []byte) bool {
 	prefixes := []string{"__keyspace", "__keyevent", "__key*", "__redis__:invalidate"}
@@ -53,7 +43,7 @@ func (t *session) rightFor(kind pubsub.Kind, name string) (need users.Need, keys
 	return t.server.needs.read, name
 }
 
-func subscribe(kind pubsub.Kind) func(*call, [][]byte) {
+func subscribe(kind pubsub.Kind) handler {
 	return func(c *call, args [][]byte) {
 		t := c.session
 		if slices.ContainsFunc(args[1:], isNotification) {
@@ -103,13 +93,13 @@ func (c *call) mayReceiveMessages(kind pubsub.Kind, names []string) bool {
 	}
 	line := t.server.checkChannels()
 	if line == errNoChannels {
-		c.countRefusal(c.command.name, refusal.Upgrade)
+		c.countRefusal(c.command.Name, refusal.Upgrade)
 	}
 	c.fail(line)
 	return line == ""
 }
 
-func unsubscribe(kind pubsub.Kind) func(*call, [][]byte) {
+func unsubscribe(kind pubsub.Kind) handler {
 	return func(c *call, args [][]byte) {
 		if names, ok := c.subscriptionNames(args[1:]); ok {
 			c.session.server.broker.Unsubscribe(c.session, kind, names, c.confirm)
@@ -137,7 +127,7 @@ func (c *call) confirm(name *string, count int) {
 	c.session.subscribed = count > 0
 	c.replyAfterMessages(func(w *writer) {
 		w.push(3)
-		w.text(c.command.name)
+		w.text(c.command.Name)
 		if name == nil {
 			w.null()
 		} else {

@@ -1,47 +1,90 @@
 package redis
 
-import "slices"
+import (
+	"maps"
 
-// command is a command that this package knows.
-type command struct {
-	name  string // in lower case
-	arity int    // number of arguments with the name; if it is negative, the least number
-	flags flags
-	// first and last are the positions of the keys in the arguments, and step the distance of two keys. last counts
-	// from the end if it is negative. Without keys all are 0.
-	first, last, step int
-	// run checks the arguments, starts requests and sets the reply. The arguments are only valid until it returns.
-	run   func(c *call, args [][]byte)
-	about string // for people
-}
-
-type flags uint16
-
-const (
-	reads      flags = 1 << iota // it shows values, and so needs the right to read its keys
-	writes                       // it changes keys
-	open                         // clients need not say who they are
-	lists                        // it depends on any key
-	barrier                      // it begins when all earlier commands with keys have ended
-	refused                      // this database does not have it
-	queues                       // it can be part of a transaction
-	countsKeys                   // its second argument is the number of its keys, which follow
-	quick                        // it has no key, and never takes long
-	joinsKeys                    // it uses its guarded keys in one step, as a script does
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 )
 
-// newTable returns the commands of database 0 by their names, with their handlers outside of transactions.
-func newTable() map[string]*command {
-	table := map[string]*command{}
-	for _, cmd := range slices.Concat(
-		connectionCommands(), waitCommands(), infoCommands(), slowlogCommands(), writingCommands(),
-		listingCommands(), readingCommands(), transactionCommands(), channelCommands(), refusedCommands(),
-		sentinelCommands(),
-	) {
-		if table[cmd.name] != nil {
-			panic("redis: the table has " + cmd.name + " twice")
+// handler checks the arguments of a call, starts requests and sets the reply. The arguments are only valid until it returns.
+type handler func(c *call, args [][]byte)
+
+// command is a command as one kind of database has it.
+type command struct {
+	commands.Command
+	run     handler
+	refused bool // the database lacks it, so it has no keys and takes any arguments
+}
+
+// catalogue has the commands of all databases and settings.
+type catalogue struct {
+	specs  onekey.Table
+	tables [commands.Nowhere]map[string]*command // by the kind of database; each has all names
+}
+
+func newCatalogue() catalogue {
+	k := catalogue{specs: onekey.NewTable()}
+	all, direct := commands.All(), directHandlers()
+	for where := range commands.Nowhere {
+		table := map[string]*command{}
+		for _, row := range all {
+			if table[row.Name] != nil {
+				panic("redis: the table has " + row.Name + " twice")
+			}
+			table[row.Name] = k.newCommand(row, where, direct[row.Name])
 		}
-		table[cmd.name] = &cmd
+		k.tables[where] = table
 	}
-	return table
+	return k
+}
+
+// newCommand returns a command for a kind of database. directly is its entry in directHandlers, or nil.
+func (k *catalogue) newCommand(row commands.Command, where commands.Where, directly handler) *command {
+	cmd := &command{Command: row, run: directly}
+	spec, worksOnKeys := k.specs[row.Name]
+	switch {
+	case row.Where > where:
+		cmd.Arity, cmd.Keys, cmd.Flags = -1, commands.NoKey, row.Flags&commands.Inspects
+		cmd.refused = true
+		cmd.run = func(c *call, _ [][]byte) { c.fail(row.Refusal()) }
+	case !worksOnKeys:
+	case where >= commands.Guarded, row.Where == commands.Conditions:
+		cmd.Flags |= commands.Queues
+		cmd.run = runAsJob(spec)
+	case !row.Has(commands.Atomic):
+		cmd.Flags |= commands.Queues
+		cmd.run = directlyOrAsJob(spec, directly, where == commands.Conditions)
+	}
+	if cmd.run == nil {
+		panic("redis: " + row.Name + " has no handler")
+	}
+	return cmd
+}
+
+// tableOf returns the commands of a database.
+func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*command {
+	return k.tables[commands.WhereOf(database, localConditions)]
+}
+
+// find returns a command as the databases with the most commands have it, or nil.
+func (k *catalogue) find(name string) *command { return k.tables[commands.Caches][name] }
+
+// directHandlers returns the handlers of the commands that package onekey lacks, and of those that database 0 runs without a job.
+func directHandlers() map[string]handler {
+	all := map[string]handler{
+		"auth": auth, "hello": hello, "ping": ping, "echo": echo, "select": selectDB, "client": client, "reset": reset, "quit": quit,
+		"sentinel": askSentinel, "wait": wait,
+		"info": info, "config": config, "command": describeCommands, "role": role, "time": tell, "acl": acl, "cluster": cluster,
+		"memory": memoryUsage, "readonly": ignore, "readwrite": ignore, "slowlog": slowlog,
+		"multi": multi, "exec": exec, "discard": discard, "watch": watchKeys, "unwatch": unwatch,
+		"eval": eval(loadScript), "eval_ro": eval(loadScript), "evalsha": eval(findScript), "evalsha_ro": eval(findScript), "script": manageScripts,
+		"scan": scan, "keys": keys, "dbsize": dbsize, "randomkey": randomKey, "flushdb": flushDB, "rename": rename,
+		"publish": publish, "subscribe": subscribe(pubsub.Channel), "psubscribe": subscribe(pubsub.Pattern),
+		"unsubscribe": unsubscribe(pubsub.Channel), "punsubscribe": unsubscribe(pubsub.Pattern),
+	}
+	maps.Copy(all, readingHandlers())
+	maps.Copy(all, writingHandlers())
+	return all
 }

@@ -13,14 +13,14 @@ import (
 
 // failAndCount is fail for a command that Redis would execute. Unlike call.unsupported, any goroutine may call it.
 func (c *call) failAndCount(why refusal.Reason, line string) {
-	c.countRefusal(c.command.name, why)
+	c.countRefusal(c.command.Name, why)
 	c.fail(line)
 }
 
 // failInvalid fails a call whose request has not passed the checks of package rules.
 func (c *call) failInvalid(err error) {
 	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeTooLarge {
-		c.countRefusal(c.command.name, refusal.TooLarge)
+		c.countRefusal(c.command.Name, refusal.TooLarge)
 	}
 	c.fail(refusalOf(err))
 }
@@ -28,7 +28,7 @@ func (c *call) failInvalid(err error) {
 // failArgument fails a call with the error line of a syntax.Write.
 func (c *call) failArgument(line string) {
 	if syntax.ExceedsLimit(line) {
-		c.countRefusal(c.command.name, refusal.Limit)
+		c.countRefusal(c.command.Name, refusal.Limit)
 	}
 	c.fail(line)
 }
@@ -39,6 +39,6 @@ func (t *session) countSkipped(why skippedError) {
 	if why == errNoMemory || t.in.stranger {
 		return
 	}
-	c := call{session: t, database: t.selected()}
+	c := call{session: t, database: t.database()}
 	c.countRefusal(t.in.skipped, refusal.TooLarge)
 }

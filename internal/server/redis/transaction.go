@@ -9,40 +9,25 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 const (
-	errSecondKey = "ERR a transaction can have only one key: in database 0, two keys cannot be used in one step; " + useGuarded +
+	errSecondKey = "ERR a transaction can have only one key: in database 0, two keys cannot be used in one step; " + refusal.UseGuarded +
 		", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
 	errSecondDatabase = "ERR the keys of a transaction and of its WATCH must be in one database"
 )
-
-func transactionCommands() []command {
-	return []command{
-		{"multi", 1, quick, 0, 0, 0, multi, "begins a transaction; in database 0 its commands must have the same key"},
-		{"exec", 1, 0, 0, 0, 0, exec, "executes a transaction in one step"},
-		{"discard", 1, 0, 0, 0, 0, discard, "ends a transaction without executing it"},
-	}
-}
-
-func watchCommands() []command {
-	return []command{
-		{"watch", -2, reads, 1, -1, 1, watchKeys, "makes the next transaction fail if one of the keys changes"},
-		{"unwatch", 1, queues, 0, 0, 0, unwatch, "ends WATCH"},
-	}
-}
 
 // transaction has the commands that wait for EXEC.
 type transaction struct {
 	keys     [][]byte // of the commands and of WATCH, each once
 	database uint8    // of the keys, or else of the latest command
-	selected uint8    // the database of the next command, and of the connection after EXEC
+	selected uint8    // the client's number for the database of the next command, and of the connection after EXEC
 	commands []onekey.Command
 	uses     map[use]bool // EXEC checks the rights for them again
-	scripts  int          // among the commands
 	size     int64        // their memory, in bytes
 	held     int64        // the part of size that is reserved from Server.arriving
 	aborted  bool         // a command was refused
@@ -69,7 +54,7 @@ func (w *watch) keys() (keys [][]byte) {
 
 // checkInTransaction returns the error line for a command that is not allowed after MULTI, or nothing.
 func (t *session) checkInTransaction(c *call) string {
-	switch name := c.command.name; {
+	switch name := c.command.Name; {
 	case name == "exec" && len(t.transaction.keys) > 0:
 		c.keys, c.key, c.database = len(t.transaction.keys), core.NewKey(t.transaction.keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
@@ -78,9 +63,9 @@ func (t *session) checkInTransaction(c *call) string {
 			}
 		}
 		c.writes = true
-	case c.command.flags&queues != 0, slices.Contains([]string{"exec", "discard", "reset", "quit"}, name):
-	case c.command.flags&refused != 0:
-		return refusalFor(name, c.command.about)
+	case c.command.Has(commands.Queues), slices.Contains([]string{"exec", "discard", "reset", "quit"}, name):
+	case c.command.refused:
+		return c.command.Refusal()
 	default:
 		if name != "multi" && name != "watch" { // Redis refuses these too
 			c.countRefusal(name, t.server.catalogue.whyNotQueued(name))
@@ -109,7 +94,7 @@ func (t *session) endTransaction() {
 // transaction, because clients send no DISCARD after it.
 func (c *call) refuse(line string) {
 	t := c.session
-	if t.transaction != nil && c.command != nil && c.command.name == "exec" {
+	if t.transaction != nil && c.command != nil && c.command.Name == "exec" {
 		t.endTransaction()
 		line = "EXECABORT Transaction discarded because of: " + line
 	}
@@ -119,9 +104,6 @@ func (c *call) refuse(line string) {
 
 // add queues the command of a call.
 func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
-	if c.command.flags&countsKeys != 0 {
-		t.scripts++
-	}
 	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return onekey.Contains(t.keys, key) })
 	if len(t.keys) == 0 {
 		t.database = c.database
@@ -135,10 +117,10 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	case len(t.keys)+len(added) > core.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case cmd.Versioned:
-		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.name) + " after EXEC")
-	case isTooLargeTransaction(t.database, t.size, t.scripts):
-		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d scripts and %d MiB, of which each command takes %d KiB and its arguments",
-			maxTransactionScripts, transactionLimit(t.database)>>20, jobBytes>>10))
+		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.Name) + " after EXEC")
+	case t.size > transactionLimit(t.database):
+		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d MiB, of which each command takes %d KiB and its arguments",
+			transactionLimit(t.database)>>20, jobBytes>>10))
 	case !t.reserve(&c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
 	default:
@@ -156,12 +138,6 @@ func transactionLimit(database uint8) int64 {
 		return maxTransactionBytes
 	}
 	return maxGuardedTransactionBytes
-}
-
-// tooLongKeys returns the error line for keys that batch.FitsReceipt refuses.
-func tooLongKeys() string {
-	return fmt.Sprintf("ERR the names of the keys of a transaction or script can have at most %d KiB together, with %d further bytes for each; "+
-		"send fewer keys at a time", core.MaxReceiptBytes>>10, core.ReceiptOverhead)
 }
 
 // failureOfCommand is failureOfJob for guarded keys. It also explains why an older release refuses a command with many keys.
@@ -193,7 +169,7 @@ func replyOK() onekey.Reply { return onekey.Status("OK") }
 
 func multi(c *call, _ [][]byte) {
 	t := c.session
-	t.transaction = &transaction{selected: t.database, uses: map[use]bool{}}
+	t.transaction = &transaction{selected: t.selected, uses: map[use]bool{}}
 	if w := t.watch; w != nil {
 		t.transaction.keys, t.transaction.database = w.keys(), w.database
 	}
@@ -215,7 +191,7 @@ func exec(c *call, _ [][]byte) {
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	default:
 		reply := c.start(onekey.Transaction(t.commands, watched), t.size)
-		if t.selected != c.session.database && c.await(0) && reply.Kind == onekey.KindArray { // SELECT was executed
+		if t.selected != c.session.selected && c.await(0) && reply.Kind == onekey.KindArray { // SELECT was executed
 			c.session.use(t.selected)
 		}
 	}

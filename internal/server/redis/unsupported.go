@@ -7,59 +7,35 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// catalogue has the commands of all databases and settings, and so knows what helps against a refusal.
-type catalogue struct {
-	specs                    onekey.Table
-	ordinary, local, guarded map[string]*command // local is database 0 with Options.LocalConditions
-}
-
-func newCatalogue() catalogue {
-	specs := onekey.NewTable()
-	k := catalogue{specs, newOrdinaryTable(specs, false), newOrdinaryTable(specs, true), newGuardedTable(specs)}
-	k.addAdvice()
-	return k
-}
-
-// tableOf returns the commands of a database.
-func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*command {
-	switch {
-	case database != 0:
-		return k.guarded
-	case localConditions:
-		return k.local
-	}
-	return k.ordinary
-}
-
 // whyRefused returns the reason for a command that some table refuses or lacks, or for an entry of refusedSubcommands.
 func (k *catalogue) whyRefused(name string, args [][]byte) refusal.Reason {
-	switch {
-	case onlyInspects(name, args):
+	switch cmd := k.find(name); {
+	case k.onlyInspects(name, args):
 		return refusal.Inspection
-	case k.guarded[name] == nil, k.guarded[name].flags&refused != 0:
+	case cmd == nil:
 		return refusal.NoCommand
-	case name == "flushdb":
-		return refusal.Flush
-	case k.local[name].flags&refused != 0:
-		return refusal.NeedsGuarded
+	default:
+		return cmd.Where.Reason()
 	}
-	return refusal.NeedsConditions
 }
 
 // onlyInspects reports whether a refused command only asks about the server. Operators and their tools send such commands, so
 // the refusal is no sign of a broken application. name may be an entry of refusedSubcommands.
-func onlyInspects(name string, args [][]byte) bool {
+func (k *catalogue) onlyInspects(name string, args [][]byte) bool {
 	name, _, _ = strings.Cut(name, " ")
 	hasSubcommand := func(names ...string) bool { return len(args) > 1 && slices.Contains(names, lowerName(args[1])) }
 	switch name {
-	case "monitor", "latency", "object", "memory", "lastsave", "lolwut", "command", "hotkeys", "commandlog", "xinfo", "ft._list":
+	case "hotkeys", "commandlog", "ft._list": // later releases of Redis have these
 		return true
+	case "json.get": // Dapr sends it without arguments to find out whether the module exists
+		return len(args) == 1
 	case "debug":
 		return hasSubcommand("object", "sdslen", "digest", "digest-value", "htstats", "help")
 	case "module", "function":
@@ -71,12 +47,13 @@ func onlyInspects(name string, args [][]byte) bool {
 	case "pubsub": // not NUMSUB, with which socket.io counts its servers
 		return hasSubcommand("channels", "shardchannels", "numpat", "help")
 	}
-	return false
+	cmd := k.find(name)
+	return cmd != nil && cmd.Has(commands.Inspects)
 }
 
 // whyNotQueued returns the reason for a command that some table does not allow in a transaction.
 func (k *catalogue) whyNotQueued(name string) refusal.Reason {
-	if k.guarded[name].flags&queues != 0 {
+	if k.find(name).Has(commands.Queues) {
 		return refusal.NeedsGuarded
 	}
 	return refusal.InTransaction
@@ -92,7 +69,7 @@ const (
 func (k *catalogue) shownName(name string) string {
 	module, _, hasDot := strings.Cut(name, ".")
 	switch {
-	case k.guarded[name] != nil, slices.Contains(strings.Fields(laterCommands), name), slices.Contains(refusedSubcommands(), name):
+	case k.find(name) != nil, slices.Contains(strings.Fields(laterCommands), name), slices.Contains(refusedSubcommands(), name):
 		return strings.ToUpper(name)
 	case hasDot && slices.Contains(strings.Fields(modulePrefixes), module):
 		return strings.ToUpper(module) + ".*"
@@ -133,10 +110,6 @@ func hasTooLongScript(name string, args [][]byte) bool {
 	return false
 }
 
-func isTooLargeTransaction(database uint8, size int64, scripts int) bool {
-	return size > transactionLimit(database) || scripts > maxTransactionScripts
-}
-
 func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }
 
 // Refusals returns the counts of the commands that the node has refused as unsupported.
@@ -147,13 +120,13 @@ func (s *Server) Refusals() []nodestatus.RedisRefusal { return s.refusals.List()
 func (c *call) countIfMissing(args [][]byte) {
 	switch t := c.session; {
 	case t.in.stranger, t.atSentinelPort:
-	case c.command == nil, c.command.flags&refused != 0:
+	case c.command == nil, c.command.refused:
 		name := lowerName(args[0])
 		c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
-	case hasTooLongScript(c.command.name, args):
-		c.countRefusal(c.command.name, refusal.Limit)
+	case hasTooLongScript(c.command.Name, args):
+		c.countRefusal(c.command.Name, refusal.Limit)
 	case c.keys == 0:
-		if name := refusedSubcommand(c.command.name, args); name != "" {
+		if name := refusedSubcommand(c.command.Name, args); name != "" {
 			c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
 		}
 	}
@@ -161,7 +134,7 @@ func (c *call) countIfMissing(args [][]byte) {
 
 // unsupported is refuse for a command that Redis would execute.
 func (c *call) unsupported(why refusal.Reason, line string) {
-	c.countRefusal(c.command.name, why)
+	c.countRefusal(c.command.Name, why)
 	c.refuse(line)
 }
 
@@ -173,7 +146,7 @@ func (c *call) countIfAtLimit(r onekey.Reply) {
 	}
 	reportedItself := c.effects != nil && len(c.effects.Refused) > 0
 	if why != refusal.None && !reportedItself {
-		c.countRefusal(c.command.name, why)
+		c.countRefusal(c.command.Name, why)
 	}
 }
 

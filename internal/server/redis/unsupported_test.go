@@ -49,11 +49,11 @@ func TestOperatorSeesRefusals(t *testing.T) {
 	var c *client
 	for _, n := range nodes[1:] {
 		c = connectGuarded(t, n)
-		c.play([]step{{"FLUSHDB", "-ERR …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('del', 'private') return 1" 1 k`, ":1"}})
+		c.play([]step{{"FLUSHDB", "-ERR …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
 	}
 	pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
-		wantInPage(t, nodes[0], "/v1/overview", "the Redis command DEL was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
-		wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="DEL",helps="nothing",reason="undeclared_key"} 1`)
+		wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
+		wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="KEYS",helps="nothing",reason="in_script"} 1`)
 	if strings.Contains(strings.ToLower(pages), "private") {
 		t.Error("a text of the client is shown")
 	}
@@ -72,6 +72,7 @@ func refusalCases() map[string][]string {
 		"FLUSHDB":                     {"FLUSHDB flush", "FLUSHDB flush", "FLUSHDB flush", ""},
 		"MULTI; lpush a b; EXEC":      {"LPUSH no_command"},
 		"JSON.SET a":                  {"JSON.* no_command"},
+		"JSON.GET":                    {"JSON.* inspection"},
 		"private":                     {"other no_command"},
 		"READONLY; MEMORY USAGE a":    {""},
 		"MEMORY DOCTOR":               {"MEMORY DOCTOR inspection"},
@@ -85,13 +86,14 @@ func refusalCases() map[string][]string {
 		"MULTI; GET a; GET b; EXEC":   {"MULTI needs_guarded_keys", "MULTI needs_guarded_keys", ""},
 		"MULTI; RENAME a b; EXEC":     {"RENAME needs_guarded_keys", "RENAME needs_guarded_keys", ""},
 
-		"EVAL redis.pcall('get','b') 2 a b; lua get b": {noScripts, ""},
-		"EVAL redis.pcall('del','b') 2 a b; lua del b": {noScripts, "EVAL needs_guarded_keys", ""},
-		"EVAL redis.pcall('del','b') 1 a; lua del b":   {noScripts, "DEL undeclared_key"},
-		"EVAL redis.pcall('spop','s') 1 s; lua spop s": {noScripts, "SPOP needs_guarded_keys", ""},
-		"EVAL redis.pcall('keys','*') 0; lua keys *":   {noScripts, "KEYS in_script"},
-		"EVAL cmsgpack.pack(1) 0":                      {noScripts, "EVAL lua_library"},
-		"EVAL redis.setresp(3) 0":                      {noScripts, "EVAL lua_library"},
+		"EVAL redis.pcall('get','b') 2 a b; lua get b":     {noScripts, ""},
+		"EVAL redis.pcall('del','b') 2 a b; lua del b":     {noScripts, "EVAL needs_guarded_keys", ""},
+		"EVAL redis.pcall('del','b') 1 a; lua del b":       {noScripts, "DEL undeclared_key", ""},
+		"EVAL redis.pcall('sunion','a') 1 a; lua sunion a": {noScripts, "SUNION needs_guarded_keys", ""},
+		"EVAL redis.pcall('spop','s') 1 s; lua spop s":     {noScripts, "SPOP needs_guarded_keys", ""},
+		"EVAL redis.pcall('keys','*') 0; lua keys *":       {noScripts, "KEYS in_script"},
+		"EVAL cmsgpack.pack(1) 0":                          {noScripts, "EVAL lua_library"},
+		"EVAL redis.setresp(3) 0":                          {noScripts, "EVAL lua_library"},
 
 		"EVAL return 1025" + strings.Repeat(" a", 1025): {noScripts, "EVAL limit"},
 		"EVAL " + strings.Repeat("-", 65<<10) + " 0":    {noScripts, "EVAL limit"},

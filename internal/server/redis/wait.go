@@ -10,10 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-func waitCommands() []command {
-	return []command{{"wait", 3, barrier, 0, 0, 0, wait, "the number of additional copies of the connection's writes"}}
-}
-
 // written has what WAIT knows about the writes of a connection. A write is on W nodes when it is answered.
 type written struct {
 	count  int // writes since the last WAIT

@@ -2,24 +2,13 @@ package redis
 
 import "github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 
-// writingCommands returns the commands of database 0 that change keys. Package syntax parses them.
-func writingCommands() (all []command) {
+// writingHandlers returns the handlers of database 0 for the commands that change keys. Package syntax parses them.
+func writingHandlers() map[string]handler {
+	all := map[string]handler{}
 	for _, writer := range syntax.Writers() {
-		if writer.Kind == syntax.StoreIfMissing || writer.Kind == syntax.PutFieldIfMissing {
-			continue // a condition needs a job; see newOrdinaryTable
-		}
-		run := func(c *call, args [][]byte) { c.startWrite(writer.Parse(args[2:]), args) }
-		cmd := command{writer.Name, writer.Arity, writes, 1, 1, 1, run, writer.About}
-		if writer.ShowsValue {
-			cmd.flags |= reads
-		}
-		if step := writer.Kind.KeyStep(); step > 0 {
-			cmd.last = -1
-			cmd.step = step
-		}
-		all = append(all, cmd)
+		all[writer.Name] = func(c *call, args [][]byte) { c.startWrite(writer.Parse(args[2:]), args) }
 	}
-	return append(all, command{"rename", 3, reads | writes, 1, 2, 1, rename, "copies a key to another one, and then deletes it"})
+	return all
 }
 
 // startWrite starts the requests of a write in database 0, outside of a transaction. args are those of the whole command.

@@ -20,6 +20,7 @@ type RedisStats struct {
 	Contended                           uint64 // among Across: they had a common key, and had to succeed
 	ContendedInFaults                   uint64 // among Contended
 	Interrupted                         uint64 // attempts with a stalled key
+	Discarded                           uint64 // runs of scripts that have used unread keys
 	Reservations                        uint64
 	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
 }
@@ -27,9 +28,9 @@ type RedisStats struct {
 // String lists the counts.
 func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
-		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions",
+		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs",
 		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.ContendedInFaults,
-		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions)
+		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

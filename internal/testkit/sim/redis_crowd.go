@@ -67,7 +67,7 @@ func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls, retrie
 	}
 	call := &redisCall{multi: true}
 	for _, member := range append([]int{0}, own...) {
-		call.commands = append(call.commands, redisCommand{[]string{"incr"}, member, member})
+		call.commands = append(call.commands, redisCommand{words: []string{"incr"}, on: member, other: member})
 	}
 	r.begin(c.redisKey, p, call, func() {
 		c.ended(call)

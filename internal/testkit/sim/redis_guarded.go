@@ -45,6 +45,20 @@ const (
 // unlessScript writes one key unless another one exists, which it only reads. It also stores its time.
 const unlessScript = "if redis.call('exists', KEYS[2]) == 1 then return 0 end redis.call('time') redis.call('set', KEYS[1], ARGV[1]) return 1"
 
+// followScript uses keys that it does not declare. The number in KEYS[1] chooses one of the members in ARGV, which gets the new value. Its
+// old value is returned, and chooses a further member, which is deleted.
+const followScript = `
+local function member(reply)
+  local number = type(reply) == 'string' and tonumber(string.sub(reply, -4, -4)) or 0
+  return ARGV[2 + number % (#ARGV - 1)]
+end
+local target = member(redis.pcall('get', KEYS[1]))
+local old = redis.pcall('get', target)
+redis.call('set', target, ARGV[1])
+if type(old) ~= 'string' then return false end
+redis.call('del', member(old))
+return old`
+
 // redisRun is the state of the clients of Redis in a run.
 type redisRun struct {
 	w        *world
@@ -113,6 +127,8 @@ type redisKey struct {
 	retiredAt                 time.Duration // see guardedKey
 }
 
+func (k *redisKey) database() uint8 { return cmp.Or(k.cache, core.DefaultDatabase) }
+
 func (k *redisKey) member(i int) []byte { return fmt.Appendf(nil, "%s.%d", k.name, i) }
 
 // redisCommand is a command for a member of a redisKey.
@@ -120,6 +136,8 @@ type redisCommand struct {
 	words []string // without keys
 	on    int
 	other int // the second key of rename, msetnx and unless, which runs unlessScript; otherwise the same as on
+	// among is the number of members that follow may use, which runs followScript; otherwise 0.
+	among int
 }
 
 func (k *redisKey) isUsedUp() bool {
@@ -254,11 +272,14 @@ func (r *redisRun) act(k *redisKey, p *process, done func()) {
 func (r *redisRun) drawCommand(k *redisKey) redisCommand {
 	on, other := r.rng.IntN(k.members), r.rng.IntN(k.members)
 	if on == other || r.rng.IntN(2) == 0 {
-		return redisCommand{r.drawWords(k), on, on}
+		return redisCommand{words: r.drawWords(k), on: on, other: on}
 	}
 	r.serial++
 	value := strconv.Itoa(1000 * r.serial)
-	return redisCommand{pick(r.rng, []string{"rename"}, []string{"msetnx", value}, []string{"unless", value}), on, other}
+	if r.rng.IntN(3) == 0 {
+		return redisCommand{words: []string{"follow", value}, on: on, other: on, among: k.members}
+	}
+	return redisCommand{words: pick(r.rng, []string{"rename"}, []string{"msetnx", value}, []string{"unless", value}), on: on, other: other}
 }
 
 // drawWords returns a command for one key, without that key.
@@ -317,11 +338,14 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 	}
 	switch c.words[0] {
 	case "eval":
-		s, _ := r.scripts.Load(args[2])
-		return s.Command([][]byte{key}, args[3:], false)
+		return r.script(k, c.words[1], [][]byte{key}, args[3:])
 	case "unless":
-		s, _ := r.scripts.Load([]byte(unlessScript))
-		return s.Command([][]byte{key, other}, args[2:], false)
+		return r.script(k, unlessScript, [][]byte{key, other}, args[2:])
+	case "follow":
+		for i := range c.among {
+			args = append(args, k.member(i))
+		}
+		return r.script(k, followScript, [][]byte{key}, args[2:])
 	case "add":
 		return guardedAddition(key, c.words[1:], epoch+r.w.now)
 	case "rename":
@@ -333,11 +357,16 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 	return parsed
 }
 
+func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) onekey.Command {
+	s, _ := r.scripts.Load([]byte(source))
+	return s.Command(script.Call{Keys: keys, Args: args, Database: k.database()})
+}
+
 // begin sends a call to a node, and calls done when its client has a reply or gives up.
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
-	job := &batch.Job{Command: r.parse(k, call), Database: cmp.Or(k.cache, core.DefaultDatabase), Patient: r.rng.IntN(2) == 0}
+	job := &batch.Job{Command: r.parse(k, call), Database: k.database(), Patient: r.rng.IntN(2) == 0}
 	job.Connection = core.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
@@ -349,11 +378,35 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 		}
 	}
 	job.Done = func(result batch.Result) {
+		if result.Code == core.CodeOK && result.Reply.Kind == onekey.KindDiscarded {
+			r.runAgain(redisServer{p, k.pace}, job, result.Reply.UnreadKeys())
+			return
+		}
 		w.queue.push(w.now+drawTime(r.rng, 2*w.plan.Latency), func() { finish(result) })
 	}
 	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(redisServer{p, k.pace}, job) })
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
 		finish(batch.Result{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}})
+	})
+}
+
+// runAgain adds a job with the keys that its discarded run has needed, as the Redis server does.
+func (r *redisRun) runAgain(s redisServer, job *batch.Job, unread [][]byte) {
+	r.stats.Discarded++
+	job.Spent = r.w.mono(s.p) - job.Arrived
+	if line := job.Extend(unread); line != "" {
+		r.w.fail("redis", "a script cannot get the keys %q: %s", unread, line)
+		return
+	}
+	r.after(r.nodeOf(s), drawTime(r.rng, pick(r.rng, 0, redisWakeTime)), func() { r.add(s, job) })
+}
+
+// after calls do after a delay and after any pause of a process, unless that crashes first.
+func (r *redisRun) after(n *redisNode, d time.Duration, do func()) {
+	r.w.arriveAt(n.p, r.w.now+d, func() {
+		if n.p.up && n.p.gen == n.gen {
+			do()
+		}
 	})
 }
 
@@ -396,7 +449,7 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 		job.Done(batch.Result{Result: core.NotExecuted(core.CodeStopped)})
 		return
 	}
-	job.Arrived = r.w.mono(s.p)
+	job.Arrived = r.w.mono(s.p) - job.Spent
 	n, key := r.nodeOf(s), string(job.Key)
 	switch {
 	case len(job.Others) > 0:
@@ -451,18 +504,10 @@ func (r *redisRun) stepAcross(n *redisNode, attempts ...*batch.Across) {
 
 // execute executes requests, gives their results to their queue and calls then, unless the process crashes first.
 func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request, timeout time.Duration, then func()) {
-	w, p := r.w, n.p
-	after := func(d time.Duration, do func()) {
-		w.arriveAt(p, w.now+d, func() {
-			if p.up && p.gen == n.gen {
-				do()
-			}
-		})
-	}
 	r.sendAll(n, q, requests, timeout, func(results []core.Result) {
-		after(r.drawWakeTime(n, requests[0]), func() {
+		r.after(n, r.drawWakeTime(n, requests[0]), func() {
 			jobs := q.Len()
-			after(q.Finish(n.clock(), results), then)
+			r.after(n, q.Finish(n.clock(), results), then)
 			if jobs-q.Len() > 1 {
 				r.stats.Shared++
 			}
@@ -556,7 +601,7 @@ func (r *redisRun) mustSucceed(k *redisKey, member int, commands [][]string) boo
 	for range 5 {
 		call := &redisCall{multi: true}
 		for _, words := range commands {
-			call.commands = append(call.commands, redisCommand{words, member, member})
+			call.commands = append(call.commands, redisCommand{words: words, on: member, other: member})
 		}
 		r.begin(k, w.load.chooseNode(&client{rng: r.rng}), call, func() {})
 		for call.ended == 0 && !w.aborted {

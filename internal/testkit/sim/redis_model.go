@@ -105,7 +105,9 @@ func (c *redisCall) String() string {
 // uses reports whether a call depends on a member.
 func (c *redisCall) uses(member int) bool {
 	return c.watch != 0 && c.watchOn == member ||
-		slices.ContainsFunc(c.commands, func(command redisCommand) bool { return command.on == member || command.other == member })
+		slices.ContainsFunc(c.commands, func(command redisCommand) bool {
+			return command.on == member || command.other == member || member < command.among
+		})
 }
 
 // next returns the states that a call can leave: each of its values may have expired or been evicted before it, or not.
@@ -176,6 +178,8 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 	}
 	for i, command := range c.commands {
 		switch m, words := &s.keys[command.on], command.words; {
+		case command.among > 0:
+			replies = append(replies, s.follow(command))
 		case command.other != command.on:
 			replies = append(replies, m.executeWith(&s.keys[command.other], words))
 		case words[0] == "pttl" && m.lasts != 0 && c.outcome == redisReplied && i < len(c.replies):
@@ -187,6 +191,25 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 		}
 	}
 	return replies
+}
+
+// follow executes followScript.
+func (s *redisStore) follow(c redisCommand) string {
+	member := func(text string) *redisModel {
+		const digit = 4 // from the end; values begin as multiples of 1,000
+		if len(text) < digit {
+			return &s.keys[0]
+		}
+		return &s.keys[int(text[len(text)-digit]-'0')%c.among]
+	}
+	target := member(s.keys[c.on].text)
+	old := target.text
+	target.set(c.words[1], nil, 0)
+	if old == "" {
+		return redisNull
+	}
+	member(old).remove()
+	return old
 }
 
 // executeWith executes a command that has a second key.

@@ -103,7 +103,10 @@ func (r *report) text() string {
 func (a advice) text() string {
 	var b cli.Page
 	b.Linef("Redis database %d, %s: use database %s.", a.Database, cli.Plural(a.Commands, "command"), nameOf(a.Best))
-	if a.Best.Database == 0 && a.LargestWrite > id.DefaultMaxValueBytes {
+	if a.Database == 0 && a.Best.Database != 0 {
+		b.Linef("With --redis-database-0 %d on all nodes, the application keeps its URL.", a.Best.Database)
+	}
+	if a.LargestWrite > id.DefaultMaxValueBytes {
 		b.Linef("Start the nodes with --max-value-bytes %d or more.", min(a.LargestWrite, id.MaxValueBytes))
 	}
 	rows := [][]string{{"DATABASE", "REFUSED", "COMMANDS"}}

@@ -153,6 +153,7 @@ func PersistentPart(rec core.Member) core.Member {
 	rec.DiskHangs = false
 	rec.DiskFull = false
 	rec.CacheLimits = ""
+	rec.RedisDatabase0 = 0
 	rec.IP = ""
 	rec.Redis = core.RedisOffer{}
 	return rec

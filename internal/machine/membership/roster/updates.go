@@ -56,6 +56,10 @@ func recordSize(rec *core.Member) int {
 			size += tagAndLength + len(optional)
 		}
 	}
+	if rec.RedisDatabase0 != 0 {
+		const tagAndNumber = 3
+		size += tagAndNumber
+	}
 	if rec.Redis != (core.RedisOffer{}) {
 		size += offerBytes + len(rec.Redis.Addr) + len(rec.Redis.SentinelAddr)
 	}

@@ -558,6 +558,8 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
+
+		RedisDatabase0: uint8(min(in.RedisDatabase0, core.MaxDatabase)),
 	}, cmp.Or(stateErr, stampErr, fillErr)
 }
 

@@ -360,6 +360,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Fill:         fill(&m.Fill),
 		Compared:     m.Compared,
 
+		RedisDatabase0: uint32(m.RedisDatabase0),
 		RedisAddr:      m.Redis.Addr,
 		RedisReadiness: uint32(m.Redis.Readiness),
 		SentinelUsed:   m.Redis.SentinelUsed,

@@ -182,6 +182,9 @@ func stateSize(s core.GossipState) int {
 		if m.CacheLimits != "" {
 			size += fieldBytes + len(m.CacheLimits)
 		}
+		if m.RedisDatabase0 != 0 {
+			size += varintBytes
+		}
 		if m.IP != "" {
 			size += fieldBytes + len(m.IP)
 		}

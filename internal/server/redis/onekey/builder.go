@@ -9,15 +9,6 @@ import (
 // maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.
 const maxMatchSteps = 1 << 27
 
-// spec returns the Reader as a command for guarded keys.
-func (r *Reader) spec() Spec {
-	s := Spec{Name: r.Name, Arity: r.Arity, Access: Reads, run: r.run}
-	if r.Form == KeyList || r.Form == KeyCount {
-		s.Step = 1
-	}
-	return s
-}
-
 // run is the handler of a Reader. If the command takes several keys, args repeat the first one.
 func (r *Reader) run(k *key, args [][]byte) Reply {
 	q, line := r.Parse(args)

@@ -3,6 +3,7 @@ package onekey
 import (
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -19,10 +20,18 @@ type Env struct {
 	onlyRecord bool // commands do not run
 	// Effects gets the messages and refusals of a script or transaction. It may be nil.
 	Effects *Effects
-	// Values has the keys of a command with Others.
+	// Values has the keys of a command with Others, or of a script within another command.
 	Values Values
+	// Work adds up the scripts of a transaction. It is nil outside of one.
+	Work *Work
 	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use Now.
 	Clock func() int64
+}
+
+// Work is what some scripts have used.
+type Work struct {
+	Steps int
+	Time  time.Duration
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has expired: the owners of the key do that. A value
@@ -112,14 +121,33 @@ func Transaction(commands []Command, watched Values) Command {
 				return Reply{Kind: KindNullArray}
 			}
 		}
-		undo := vs.Mark(env)
-		replies := collect(len(commands), func(i int) Reply { return vs.Run(&commands[i], env) })
-		if replies.Kind == KindError {
-			undo()
-		}
-		return replies
+		return vs.runAll(commands, env)
 	})
 	t.ReadOnly, t.Branches, t.Names = readOnly, branches, names
 	t.ShowsTTL = slices.ContainsFunc(commands, func(c Command) bool { return c.ShowsTTL })
 	return t
+}
+
+// runAll executes the commands of a transaction, and returns its reply.
+func (vs Values) runAll(commands []Command, env Env) Reply {
+	undo := vs.Mark(env)
+	env.Work = &Work{}
+	var unread [][]byte
+	replies := collect(len(commands), func(i int) Reply {
+		// The transaction goes on after a discarded script, so that one run finds the unread keys of all scripts.
+		reply := vs.Run(&commands[i], env)
+		for _, key := range reply.UnreadKeys() {
+			if len(unread) < core.MaxTransactionKeys && !Contains(unread, key) {
+				unread = append(unread, key)
+			}
+		}
+		return reply
+	})
+	if len(unread) > 0 {
+		replies = Unread(unread)
+	}
+	if replies.Kind != KindArray {
+		undo()
+	}
+	return replies
 }

@@ -22,9 +22,9 @@ const (
 	maxFloatBytes = 5 << 10
 )
 
-func counterCommands() []row {
-	return []row{
-		{"incrbyfloat", 3, Reads | Writes, 0, onString(incrbyfloat)},
+func counterHandlers() map[string]handler {
+	return map[string]handler{
+		"incrbyfloat": onString(incrbyfloat),
 	}
 }
 

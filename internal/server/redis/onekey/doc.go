@@ -6,8 +6,10 @@
 //
 //	command.go     what a command is, and transactions
 //	values.go      the keys of a transaction or script, on which it runs its commands
+//	unread.go      the keys that a script uses without declaring them
 //	several.go     the commands with several keys
-//	table.go       all commands
+//	algebra.go     SUNION and its like
+//	table.go       joins the rows of package commands with their handlers
 //	key.go         the value that a handler reads and changes
 //	writes.go      executes the writes that package syntax has parsed
 //	fields.go      how sets and hashes are stored

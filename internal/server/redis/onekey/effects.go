@@ -18,8 +18,10 @@ const (
 	maxRefused = 8
 )
 
-// Channels decides whether a client may publish.
-type Channels interface {
+// Client decides what the client of a script or transaction may do.
+type Client interface {
+	// MayUse returns an error line if a script of a database must not use a key that it has not declared.
+	MayUse(database uint8, key []byte, readOnly bool) string
 	// Admit returns the reply of PUBLISH, which may be an error. totalBytes is the size of the run's messages with the new one.
 	Admit(m core.Publication, totalBytes int) Reply
 }
@@ -27,7 +29,7 @@ type Channels interface {
 // Effects collects what a run of a script or transaction does beside changing keys. A run may be repeated or fail to commit, so
 // its caller carries out only the effects of the last one. With a nil Effects, PUBLISH fails and nothing is collected.
 type Effects struct {
-	Channels Channels
+	Client   Client
 	Messages []core.Publication
 	Refused  []refusal.Kind // also those that a script has caught
 
@@ -38,7 +40,7 @@ type Effects struct {
 func (e *Effects) Collect(c Command) Command {
 	apply := c.Apply
 	c.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
-		*e = Effects{Channels: e.Channels}
+		*e = Effects{Client: e.Client}
 		env.Effects = e
 		return apply(v, env)
 	}
@@ -62,6 +64,14 @@ func (e *Effects) Refuse(command string, why refusal.Reason) {
 	}
 }
 
+// MayUse is Client.MayUse. A nil Effects allows all keys.
+func (e *Effects) MayUse(database uint8, key []byte, readOnly bool) string {
+	if e == nil {
+		return ""
+	}
+	return e.Client.MayUse(database, key, readOnly)
+}
+
 // Publish adds a message, and returns the reply of PUBLISH.
 func (e *Effects) Publish(m core.Publication) Reply {
 	if e == nil {
@@ -73,7 +83,7 @@ func (e *Effects) Publish(m core.Publication) Reply {
 		return Abort(fmt.Sprintf("ERR a message can have %d MiB, its channel %d bytes, and all messages of a script or transaction %d MiB; "+
 			"store large data in a key, and publish its name", MaxMessageBytes>>20, id.MaxKeyBytes, maxPublishedBytes>>20))
 	}
-	reply := e.Channels.Admit(m, total)
+	reply := e.Client.Admit(m, total)
 	if reply.Kind != KindError {
 		e.Messages, e.bytes = append(e.Messages, m), total
 	}

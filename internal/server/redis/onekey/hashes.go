@@ -7,9 +7,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func hashCommands() []row {
-	return []row{
-		{"hincrbyfloat", 4, Reads | Writes, 0, on(types.Map, hincrbyfloat)},
+func hashHandlers() map[string]handler {
+	return map[string]handler{
+		"hincrbyfloat": on(types.Map, hincrbyfloat),
 	}
 }
 

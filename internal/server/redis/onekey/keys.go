@@ -10,9 +10,9 @@ import (
 // versionCommand is the only command that Redis does not have.
 const versionCommand = "guard.version"
 
-func keyCommands() []row {
-	return []row{
-		{versionCommand, 2, Reads, 0, version},
+func keyHandlers() map[string]handler {
+	return map[string]handler{
+		versionCommand: version,
 	}
 }
 

@@ -13,11 +13,9 @@ import (
 // fetches the key into a View, and passes both to Answer.
 type Reader struct {
 	Name  string     // in lower case
-	Arity int        // see syntax.HasArity
 	Type  types.Type // that the key must have if it exists; types.None: any
 	Form  Form
 	reply func(Output, View, Query) // nil for KeyCount
-	About string                    // for COMMAND DOCS
 }
 
 // Form says which arguments a Reader takes, and what it needs to know about the key.
@@ -37,35 +35,35 @@ const (
 // Readers returns the commands that only read and that all databases have.
 func Readers() []Reader {
 	return []Reader{
-		{"get", 2, types.Value, Whole, get, "the value of a key"},
-		{"mget", -2, types.None, KeyList, get, "the values of several keys"},
-		{"strlen", 2, types.Value, Whole, strlen, "the length of a value"},
-		{"getrange", 4, types.Value, Range, getrange, "part of a value"},
-		{"substr", 4, types.Value, Range, getrange, "GETRANGE"},
+		{"get", types.Value, Whole, get},
+		{"mget", types.None, KeyList, get},
+		{"strlen", types.Value, Whole, strlen},
+		{"getrange", types.Value, Range, getrange},
+		{"substr", types.Value, Range, getrange},
 
-		{"exists", -2, types.None, KeyCount, nil, "the number of keys that exist"},
-		{"touch", -2, types.None, KeyCount, nil, "EXISTS"},
-		{"type", 2, types.None, Whole, typeOfKey, "the type of a value"},
-		{"ttl", 2, types.None, Expiry, ttl(syntax.Seconds), "the time until a value expires"},
-		{"pttl", 2, types.None, Expiry, ttl(syntax.Milliseconds), "the time until a value expires"},
-		{"expiretime", 2, types.None, Expiry, ttl(syntax.UnixSeconds), "when a value expires"},
-		{"pexpiretime", 2, types.None, Expiry, ttl(syntax.UnixMilliseconds), "when a value expires"},
+		{"exists", types.None, KeyCount, nil},
+		{"touch", types.None, KeyCount, nil},
+		{"type", types.None, Whole, typeOfKey},
+		{"ttl", types.None, Expiry, ttl(syntax.Seconds)},
+		{"pttl", types.None, Expiry, ttl(syntax.Milliseconds)},
+		{"expiretime", types.None, Expiry, ttl(syntax.UnixSeconds)},
+		{"pexpiretime", types.None, Expiry, ttl(syntax.UnixMilliseconds)},
 
-		{"hget", 3, types.Map, Named, hget, "the value of a field"},
-		{"hmget", -3, types.Map, Named, eachName(hget), "the values of the given fields"},
-		{"hgetall", 2, types.Map, Whole, hgetall, "all fields with their values"},
-		{"hkeys", 2, types.Map, Whole, hkeys, "the names of all fields"},
-		{"hvals", 2, types.Map, Whole, hvals, "the values of all fields"},
-		{"hlen", 2, types.Map, Whole, size, "the number of fields"},
-		{"hexists", 3, types.Map, Named, hasField, "whether a hash has a field"},
-		{"hstrlen", 3, types.Map, Named, hstrlen, "the length of a field's value"},
-		{"hscan", -3, types.Map, Scan, scan(writePairs), "all fields in one reply; with MATCH"},
+		{"hget", types.Map, Named, hget},
+		{"hmget", types.Map, Named, eachName(hget)},
+		{"hgetall", types.Map, Whole, hgetall},
+		{"hkeys", types.Map, Whole, hkeys},
+		{"hvals", types.Map, Whole, hvals},
+		{"hlen", types.Map, Whole, size},
+		{"hexists", types.Map, Named, hasField},
+		{"hstrlen", types.Map, Named, hstrlen},
+		{"hscan", types.Map, Scan, scan(writePairs)},
 
-		{"smembers", 2, types.Set, Whole, smembers, "all members of a set"},
-		{"sismember", 3, types.Set, Named, hasField, "whether a set has a member"},
-		{"smismember", -3, types.Set, Named, eachName(hasField), "whether a set has each of the given members"},
-		{"scard", 2, types.Set, Whole, size, "the number of members"},
-		{"sscan", -3, types.Set, Scan, scan(writeNames), "all members of a set in one reply; with MATCH"},
+		{"smembers", types.Set, Whole, smembers},
+		{"sismember", types.Set, Named, hasField},
+		{"smismember", types.Set, Named, eachName(hasField)},
+		{"scard", types.Set, Whole, size},
+		{"sscan", types.Set, Scan, scan(writeNames)},
 	}
 }
 

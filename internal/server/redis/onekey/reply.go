@@ -25,6 +25,8 @@ const (
 	KindSet
 	KindMap   // its items are names and values in turns
 	KindPairs // as KindMap, but RESP3 has an array for each pair
+	// KindDiscarded never reaches a client: the command has changed nothing, and must run again. See Unread.
+	KindDiscarded
 
 	// In RESP2 the following kinds are bulk strings.
 

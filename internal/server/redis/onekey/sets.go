@@ -7,10 +7,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func setCommands() []row {
-	return []row{
-		{"spop", -2, Reads | Writes, 0, on(types.Set, spop)},
-		{"srandmember", -2, Reads, 0, on(types.Set, srandmember)},
+func setHandlers() map[string]handler {
+	return map[string]handler{
+		"spop":        on(types.Set, spop),
+		"srandmember": on(types.Set, srandmember),
 	}
 }
 

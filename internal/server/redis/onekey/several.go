@@ -5,26 +5,33 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// atomicCommands returns the commands that need their keys together, also outside of a transaction.
-func atomicCommands() []row {
-	return []row{
-		{"rename", 3, Reads | Writes, 1, nil},
-		{"renamenx", 3, Reads | Writes, 1, nil},
-		{"msetnx", -3, Writes, 2, nil},
+// atomicHandler executes a command that needs its keys together. args begin with the first key.
+type atomicHandler func(vs Values, args [][]byte, env Env) Reply
+
+// atomicHandlers returns the handlers of all such commands.
+func (t Table) atomicHandlers() map[string]atomicHandler {
+	return map[string]atomicHandler{
+		"rename":      func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), false) },
+		"renamenx":    func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), true) },
+		"msetnx":      t.msetnx,
+		"sunion":      replyWith(union),
+		"sinter":      replyWith(intersection),
+		"sdiff":       replyWith(difference),
+		"sunionstore": storeResult("sunionstore", union),
+		"sinterstore": storeResult("sinterstore", intersection),
+		"sdiffstore":  storeResult("sdiffstore", difference),
 	}
 }
 
-// IsAtomic reports whether the command needs its keys together. Only guarded keys have such commands.
-func (s Spec) IsAtomic() bool { return s.run == nil && s.writer == nil }
-
 // parseSeveral is Parse for a command with several keys. args begin with the first one.
-func (s Spec) parseSeveral(args [][]byte) (Command, string) {
+func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	var keys [][]byte
-	for part := range slices.Chunk(args, s.Step) {
+	for part := range slices.Chunk(args, s.Step()) {
 		keys = append(keys, part[0])
 	}
 	if Contains(keys, nil) {
@@ -32,24 +39,22 @@ func (s Spec) parseSeveral(args [][]byte) (Command, string) {
 	}
 	c := Across(keys, func(vs Values, env Env) Reply {
 		switch {
-		case !s.IsAtomic():
+		case s.atomic == nil:
 			return s.runForEach(vs, args, env)
 		case env.Recording != nil:
 			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
-			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts of database 0; use database 1")
-		case s.Name == "msetnx":
-			return msetnx(vs, args, env)
+			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts of database 0; " + refusal.UseGuarded)
 		}
-		return rename(vs.use(args[0]), vs.use(args[1]), s.Name == "renamenx")
+		return s.atomic(vs, args, env)
 	})
-	c.ReadOnly = s.Access&Writes == 0
+	c.ReadOnly = !s.Has(commands.Writes)
 	return c, ""
 }
 
 // runForEach executes MGET, MSET, DEL or EXISTS for one key after the other. After an error, no key has changed.
-func (s Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
+func (s *Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
 	undo, size := vs.Mark(env), 0
-	for part := range slices.Chunk(args, s.Step) {
+	for part := range slices.Chunk(args, s.Step()) {
 		c, _ := s.Parse(append([][]byte{[]byte(s.Name)}, part...)) // it has one key and the right number of arguments
 		r := vs.Run(&c, env)
 		if size += r.Size(); size > MaxReplyBytes {
@@ -64,13 +69,13 @@ func (s Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
 	return all
 }
 
-func msetnx(vs Values, args [][]byte, env Env) Reply {
+func (t Table) msetnx(vs Values, args [][]byte, env Env) Reply {
 	for pair := range slices.Chunk(args, 2) {
 		if vs.use(pair[0]).isVisible() {
 			return truth(false)
 		}
 	}
-	if r := specOf(syntax.MSet()).runForEach(vs, args, env); r.Kind == KindError {
+	if r := t["mset"].runForEach(vs, args, env); r.Kind == KindError {
 		return r
 	}
 	return truth(true)

@@ -14,31 +14,31 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func sortedSetCommands() []row {
-	return []row{
-		{"zadd", -4, Reads | Writes, 0, zadd}, // with INCR it shows a score
-		{"zincrby", 4, Reads | Writes, 0, zincrby},
-		{"zrem", -3, Writes, 0, zrem},
-		{"zpopmin", -2, Reads | Writes, 0, zpop(ascending)},
-		{"zpopmax", -2, Reads | Writes, 0, zpop(descending)},
-		{"zremrangebyrank", 4, Writes, 0, removeRange(byRank)},
-		{"zremrangebyscore", 4, Writes, 0, removeRange(byScore)},
-		{"zremrangebylex", 4, Writes, 0, removeRange(byName)},
-		{"zcard", 2, Reads, 0, zcard},
-		{"zscore", 3, Reads, 0, zscore},
-		{"zmscore", -3, Reads, 0, zmscore},
-		{"zrank", -3, Reads, 0, zrank(ascending)},
-		{"zrevrank", -3, Reads, 0, zrank(descending)},
-		{"zcount", 4, Reads, 0, countRange(byScore)},
-		{"zlexcount", 4, Reads, 0, countRange(byName)},
-		{"zrange", -4, Reads, 0, readRange(byRank, ascending)},
-		{"zrevrange", -4, Reads, 0, readRange(byRank, descending)},
-		{"zrangebyscore", -4, Reads, 0, readRange(byScore, ascending)},
-		{"zrevrangebyscore", -4, Reads, 0, readRange(byScore, descending)},
-		{"zrangebylex", -4, Reads, 0, readRange(byName, ascending)},
-		{"zrevrangebylex", -4, Reads, 0, readRange(byName, descending)},
-		{"zrandmember", -2, Reads, 0, zrandmember},
-		{"zscan", -3, Reads, 0, zscan},
+func sortedSetHandlers() map[string]handler {
+	return map[string]handler{
+		"zadd":             zadd,
+		"zincrby":          zincrby,
+		"zrem":             zrem,
+		"zpopmin":          zpop(ascending),
+		"zpopmax":          zpop(descending),
+		"zremrangebyrank":  removeRange(byRank),
+		"zremrangebyscore": removeRange(byScore),
+		"zremrangebylex":   removeRange(byName),
+		"zcard":            zcard,
+		"zscore":           zscore,
+		"zmscore":          zmscore,
+		"zrank":            zrank(ascending),
+		"zrevrank":         zrank(descending),
+		"zcount":           countRange(byScore),
+		"zlexcount":        countRange(byName),
+		"zrange":           readRange(byRank, ascending),
+		"zrevrange":        readRange(byRank, descending),
+		"zrangebyscore":    readRange(byScore, ascending),
+		"zrevrangebyscore": readRange(byScore, descending),
+		"zrangebylex":      readRange(byName, ascending),
+		"zrevrangebylex":   readRange(byName, descending),
+		"zrandmember":      zrandmember,
+		"zscan":            zscan,
 	}
 }
 

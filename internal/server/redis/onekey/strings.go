@@ -7,10 +7,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-func stringCommands() []row {
-	return []row{
-		{"append", 3, Writes, 0, onString(appendTo)},
-		{"setrange", 4, Writes, 0, setrange},
+func stringHandlers() map[string]handler {
+	return map[string]handler{
+		"append":   onString(appendTo),
+		"setrange": setrange,
 	}
 }
 

@@ -2,77 +2,77 @@ package onekey
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// Access says what a command does with its key.
-type Access uint8
-
-// The kinds of access, which can be combined.
-const (
-	Reads Access = 1 << iota // it shows the value
-	Writes
-)
-
-// Spec describes a command.
+// Spec is a command with the code that executes it.
 type Spec struct {
-	Name   string // in lower case
-	Arity  int    // see syntax.HasArity
-	Access Access
-	Step   int // the distance of two keys in the arguments; 0: only the first one is a key
+	commands.Command
 
-	// A command has one of these, unless it IsAtomic.
+	// A command has one of these.
 	writer *syntax.Writer // of a write that database 0 has too
 	run    handler
-}
-
-// row is the Spec of a command that only guarded keys have.
-type row struct {
-	name   string
-	arity  int
-	access Access
-	step   int
-	run    handler
+	atomic atomicHandler
 }
 
 // handler executes a command. args begin after the first key. If the reply is an error, changes of k are dropped.
 type handler func(k *key, args [][]byte) Reply
 
 // Table has all commands by their names.
-type Table map[string]Spec
+type Table map[string]*Spec
 
 // NewTable returns the table.
 func NewTable() Table {
 	t := Table{}
-	for _, r := range slices.Concat(
-		stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands(), sortedSetCommands(), atomicCommands(),
-	) {
-		t[r.name] = Spec{Name: r.name, Arity: r.arity, Access: r.access, Step: r.step, run: r.run}
+	for _, handlers := range []map[string]handler{
+		stringHandlers(), counterHandlers(), keyHandlers(), hashHandlers(), setHandlers(), sortedSetHandlers(),
+	} {
+		for name, h := range handlers {
+			t[name] = &Spec{run: h}
+		}
+	}
+	for name, h := range t.atomicHandlers() {
+		t[name] = &Spec{atomic: h}
 	}
 	for _, r := range Readers() {
-		t[r.Name] = r.spec()
+		t[r.Name] = &Spec{run: r.run}
 	}
 	for _, w := range syntax.Writers() {
-		t[w.Name] = specOf(w)
+		t[w.Name] = &Spec{writer: w}
+	}
+	for _, row := range commands.All() {
+		if s := t[row.Name]; s != nil {
+			s.Command = row
+		}
 	}
 	return t
 }
 
+// Step returns the distance of two keys in the arguments, or 0 if only the first one is a key.
+func (s *Spec) Step() int {
+	if s.Keys == commands.OneKey {
+		return 0
+	}
+	_, _, step := s.Keys.Positions()
+	return step
+}
+
 // Parse returns the command for arguments that begin with its name, or an error line. The command keeps the arguments.
-func (s Spec) Parse(args [][]byte) (Command, string) {
-	if !syntax.HasArity(args, s.Arity) || s.Step > 0 && (len(args)-1)%s.Step != 0 {
+func (s *Spec) Parse(args [][]byte) (Command, string) {
+	step := s.Step()
+	if !syntax.HasArity(args, s.Arity) || step > 0 && (len(args)-1)%step != 0 {
 		return Command{}, syntax.WrongArity(s.Name)
 	}
-	if s.IsAtomic() {
+	if s.atomic != nil {
 		return s.parseSeveral(args[1:])
 	}
-	for i := 1 + s.Step; s.Step > 0 && i < len(args); i += s.Step {
+	for i := 1 + step; step > 0 && i < len(args); i += step {
 		if !bytes.Equal(args[i], args[1]) {
 			return s.parseSeveral(args[1:])
 		}
@@ -83,7 +83,7 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
 		if why := s.RefusalInDatabase0(); env.Recording != nil && why != refusal.None {
 			env.Effects.Refuse(s.Name, why)
-			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported in database 0, because its writes would not merge; use database 1")
+			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported in database 0, because its writes would not merge; " + refusal.UseGuarded)
 		}
 		if env.onlyRecord {
 			return v, Reply{}
@@ -93,14 +93,14 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 		return k.result(v, reply)
 	}
 	return Command{
-		Key: args[1], Apply: apply, ReadOnly: s.Access&Writes == 0, If: core.IfVersion, Versioned: s.Name == versionCommand,
+		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: core.IfVersion, Versioned: s.Name == versionCommand,
 		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
 	}, ""
 }
 
 // RefusalInDatabase0 returns why a script of database 0 cannot call the command, or refusal.None.
-func (s Spec) RefusalInDatabase0() refusal.Reason {
-	if s.Access&Writes != 0 && s.writer == nil {
+func (s *Spec) RefusalInDatabase0() refusal.Reason {
+	if s.Has(commands.Atomic) || s.Has(commands.Writes) && s.writer == nil {
 		return refusal.NeedsGuarded
 	}
 	return refusal.None

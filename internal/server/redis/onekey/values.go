@@ -33,7 +33,7 @@ func Across(keys [][]byte, run func(Values, Env) Reply) Command {
 		c.Key, c.Others = keys[0], keys[1:]
 	}
 	c.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
-		if len(keys) != 1 {
+		if len(keys) != 1 || env.Values != nil {
 			return v, run(env.Values, env)
 		}
 		only := Values{{GuardedValue: v, Key: keys[0]}}
@@ -63,7 +63,11 @@ func Contains(keys [][]byte, key []byte) bool {
 
 // Find returns the value of a key, which must be one of vs.
 func (vs Values) Find(key []byte) *Value {
-	return &vs[slices.IndexFunc(vs, func(v Value) bool { return bytes.Equal(v.Key, key) })]
+	return &vs[slices.IndexFunc(vs, hasKey(key))]
+}
+
+func hasKey(key []byte) func(Value) bool {
+	return func(v Value) bool { return bytes.Equal(v.Key, key) }
 }
 
 // use is Find for a value on which a reply or a write depends.
@@ -75,7 +79,7 @@ func (vs Values) use(key []byte) *Value {
 
 // Run executes a command whose keys are among vs.
 func (vs Values) Run(c *Command, env Env) Reply {
-	if c.Key == nil || len(c.Others) > 0 {
+	if c.Key == nil || len(c.Others) > 0 || c.Branches { // a script may use any of the keys
 		env.Values = vs
 		_, reply := c.Apply(core.GuardedValue{}, env)
 		return reply
@@ -83,8 +87,9 @@ func (vs Values) Run(c *Command, env Env) Reply {
 	v := vs.use(c.Key)
 	if v.ReadOnly && !c.ReadOnly {
 		env.Effects.Refuse("eval", refusal.NeedsGuarded)
-		return Error("ERR a script in database 0 can write only KEYS[1], and read its other keys; use database 1")
+		return Error("ERR a script in database 0 can write only KEYS[1], and read its other keys; " + refusal.UseGuarded)
 	}
+	env.Values = nil
 	after, reply := c.Apply(v.GuardedValue, env)
 	if growth := len(after.Data) - len(v.Data); env.Recording == nil && growth > 0 && vs.Size()+growth > MaxValuesBytes {
 		return TooLargeValues()

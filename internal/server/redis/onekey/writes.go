@@ -7,15 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// specOf returns the Spec of a command that package syntax parses.
-func specOf(w *syntax.Writer) Spec {
-	s := Spec{Name: w.Name, Arity: w.Arity, Access: Writes, Step: w.Kind.KeyStep(), writer: w}
-	if w.ShowsValue {
-		s.Access |= Reads
-	}
-	return s
-}
-
 // commandFor returns the command that executes a write on a key, and in database 0 records its step.
 func commandFor(name []byte, w syntax.Write) Command {
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {

@@ -25,6 +25,9 @@ const (
 	reasons
 )
 
+// UseGuarded is the advice for what only guarded keys can do.
+const UseGuarded = "start the nodes with --redis-database-0 1, or use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded"
+
 // Info describes a reason to operators.
 type Info struct {
 	Name   string // for metrics and JSON
@@ -34,15 +37,18 @@ type Info struct {
 
 // Info returns the description of a reason.
 func (r Reason) Info() Info {
-	const noHelp = "; no database or setting helps"
+	const (
+		noHelp     = "; no database or setting helps"
+		useGuarded = "set --redis-database-0 1, or use database 1 (redis://host:port/1)"
+	)
 	return [reasons]Info{
-		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; use database 1 (redis://host:port/1)"},
-		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; use database 1, or --redis-conditions local if it is not a lock"},
-		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15"},
+		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; " + useGuarded},
+		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; " + useGuarded + ", or --redis-conditions local if it is not a lock"},
+		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15, or set --redis-database-0 to one of these"},
 		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},
-		UndeclaredKey:   {"undeclared_key", "nothing", "a script uses a key that is not in KEYS" + noHelp},
+		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + useGuarded},
 		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as cmsgpack or bit" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
 		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or for a value in database 0 raise --max-value-bytes"},

@@ -6,6 +6,7 @@
 //	engine.go      compiled scripts, their cache and the limits
 //	run.go         one run and its errors
 //	redis.go       the table redis
+//	undeclared.go  the keys that are not in KEYS
 //	time.go        a TIME that does not go back
 //	reply.go       conversions between replies and values of Lua
 package script

@@ -22,6 +22,9 @@ const (
 	maxTime  = 3 * time.Second // enough for each script that needed a second with release 0.4
 	maxBytes = 64 << 20
 
+	// All scripts of a transaction together have transactionRuns times the steps and the time of one run.
+	transactionRuns = 4
+
 	// maxWait limits how long a script waits for its turn.
 	maxWait = time.Second
 
@@ -158,27 +161,4 @@ func (s *Script) compile(source []byte) (err error) {
 	}
 	s.code, err = lua.Compile(string(source))
 	return err
-}
-
-// Command returns the command that runs the script. It keeps keys and args. A key with an empty name is only a placeholder.
-func (s *Script) Command(keys, args [][]byte, readOnly bool) onekey.Command {
-	readOnly = readOnly || s.readOnly
-	c := onekey.Across(keys, func(values onekey.Values, env onekey.Env) onekey.Reply {
-		if !s.engine.takeTurn() {
-			return onekey.Abort(errBusy)
-		}
-		defer s.engine.endTurn()
-		r := &run{script: s, keys: keys, args: args, readOnly: readOnly, values: values, env: env}
-		r.loadTime()
-		undo := values.Mark(env)
-		reply, ok := r.execute()
-		if ok {
-			r.storeTime()
-		} else {
-			undo()
-		}
-		return reply
-	})
-	c.ReadOnly, c.Branches = readOnly, true
-	return c
 }

@@ -2,7 +2,7 @@ package script
 
 import (
 	"fmt"
-	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -72,7 +72,7 @@ func (r *run) call(l *lua.State) (result lua.Value, ok bool) {
 	if line != "" {
 		return wrap(l, "err", line), false
 	}
-	reply := r.command(args)
+	reply := r.command(l, args)
 	return fromReply(l, reply), reply.Kind != onekey.KindError
 }
 
@@ -99,22 +99,38 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 }
 
 // command executes a command.
-func (r *run) command(args [][]byte) onekey.Reply {
+func (r *run) command(l *lua.State, args [][]byte) onekey.Reply {
 	if len(args) == 1 && syntax.Is(args[0], "time") {
 		return r.timeReply()
 	}
 	if len(args) == 3 && syntax.Is(args[0], "publish") {
 		return r.publish(core.Publication{Channel: args[1], Data: args[2]})
 	}
+	if len(args) == 2 && syntax.Is(args[0], "select") {
+		return r.selectDatabase(args[1])
+	}
 	c, line := r.parse(args)
 	if line != "" {
 		return onekey.Error(line)
 	}
+	r.addUnread(l, c.Key)
+	for _, key := range c.Others {
+		r.addUnread(l, key)
+	}
 	return r.values.Run(&c, r.env)
 }
 
+// selectDatabase accepts only the database that the script has already.
+func (r *run) selectDatabase(number []byte) onekey.Reply {
+	if string(number) != strconv.Itoa(int(r.Selected)) {
+		r.env.Effects.Refuse("select", refusal.InScript)
+		return onekey.Error("ERR a script cannot change its database; send SELECT before the script")
+	}
+	return onekey.Status("OK")
+}
+
 func (r *run) publish(m core.Publication) onekey.Reply {
-	if r.readOnly {
+	if r.ReadOnly {
 		return onekey.Error(errReadOnly)
 	}
 	return r.env.Effects.Publish(m)
@@ -134,15 +150,12 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	}
 	switch c, line = spec.Parse(args); {
 	case line != "":
-	case r.isUndeclared(c.Key) || slices.ContainsFunc(c.Others, r.isUndeclared):
-		r.env.Effects.Refuse(spec.Name, refusal.UndeclaredKey)
-		line = "ERR a script can only use the keys in KEYS, because the node reads them before it runs the script"
-	case r.readOnly && !c.ReadOnly:
+	case r.ReadOnly && !c.ReadOnly:
 		line = errReadOnly
 	case c.Versioned:
 		line = "ERR a key gets its version after the script has ended; send " + strings.ToUpper(spec.Name) + " after the script"
+	default:
+		line = r.checkKeys(spec.Name, &c)
 	}
 	return c, line
 }
-
-func (r *run) isUndeclared(key []byte) bool { return len(key) == 0 || !onekey.Contains(r.keys, key) }

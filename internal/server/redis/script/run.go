@@ -2,6 +2,8 @@ package script
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -11,15 +13,34 @@ import (
 // maxErrorBytes limits the text of an error that ends a script.
 const maxErrorBytes = 1 << 10
 
+// Call has what a script gets from its client.
+type Call struct {
+	Keys, Args [][]byte // a key with an empty name is only a placeholder
+	ReadOnly   bool
+	Database   uint8
+	Selected   uint8 // the client's number for Database
+}
+
+// Command returns the command that runs the script. It keeps the keys and arguments.
+func (s *Script) Command(call Call) onekey.Command {
+	call.ReadOnly = call.ReadOnly || s.readOnly
+	c := onekey.Across(call.Keys, func(values onekey.Values, env onekey.Env) onekey.Reply {
+		r := &run{script: s, Call: call, read: values, values: slices.Clip(values), env: env}
+		return r.apply()
+	})
+	c.ReadOnly, c.Branches = call.ReadOnly, true
+	return c
+}
+
 // run is one execution of a script.
 type run struct {
-	script   *Script
-	keys     [][]byte
-	args     [][]byte
-	readOnly bool
-	env      onekey.Env
+	Call
+	script *Script
+	env    onekey.Env
 
-	values     onekey.Values // of its keys, and of the other keys of its transaction
+	read       onekey.Values // of the keys that the node has read
+	values     onekey.Values // the same as read; after the first unread key, a copy that has these keys too
+	unread     [][]byte      // the undeclared keys that the node has not read
 	time       int64         // the reply to TIME, in Unix nanoseconds
 	sawTime    bool          // the script has called TIME
 	replyBytes int           // memory of the reply so far
@@ -30,12 +51,53 @@ func runOf(l *lua.State) *run { return l.Host.(*run) }
 // Seed returns the seed of math.random.
 func (r *run) Seed() uint64 { return r.env.Random.Uint64() }
 
-// execute runs the script, and returns its reply. ok is false if the script has failed, so that its changes do not count.
-func (r *run) execute() (reply onekey.Reply, ok bool) {
+// apply runs the script when it has a turn, and keeps its changes if it succeeds.
+func (r *run) apply() onekey.Reply {
 	e := r.script.engine
-	err := e.environment().Run(e.limits, r, func(l *lua.State) {
-		setList(l, "KEYS", r.keys)
-		setList(l, "ARGV", r.args)
+	if !e.takeTurn() {
+		return onekey.Abort(errBusy)
+	}
+	defer e.endTurn()
+	r.loadTime()
+	undo := r.values.Mark(r.env)
+	reply, ok := r.executeWithinLimits()
+	switch {
+	case len(r.unread) > 0:
+		// The script has taken these keys for missing ones, so even its errors mean nothing.
+		undo()
+		return onekey.Unread(r.unread)
+	case ok:
+		r.storeTime()
+	default:
+		undo()
+	}
+	return reply
+}
+
+// executeWithinLimits is execute with the limits of a run, or with what the earlier scripts of its transaction have left of theirs.
+func (r *run) executeWithinLimits() (reply onekey.Reply, ok bool) {
+	own, work := r.script.engine.limits, r.env.Work
+	if work == nil {
+		return r.execute(own, &onekey.Work{})
+	}
+	steps, duration := transactionRuns*own.Steps, transactionRuns*own.Time
+	left := lua.Limits{Steps: min(own.Steps, steps-work.Steps), Time: min(own.Time, duration-work.Time), Bytes: own.Bytes}
+	began := time.Now()
+	reply, ok = r.execute(left, work)
+	work.Time += time.Since(began)
+	if work.Steps > steps || work.Time > duration {
+		return onekey.Abort(fmt.Sprintf("ERR the scripts of the transaction need more than %d steps or %v together; nothing was written", steps, duration)), false
+	}
+	return reply, ok
+}
+
+// execute runs the script, adds its steps to work, and returns its reply. ok is false if the script has failed, so that its changes do
+// not count.
+func (r *run) execute(limits lua.Limits, work *onekey.Work) (reply onekey.Reply, ok bool) {
+	err := r.script.engine.environment().Run(limits, r, func(l *lua.State) {
+		defer func() { work.Steps += l.Steps() }() // a limit ends the run with a panic
+		setList(l, "KEYS", r.Keys)
+		setList(l, "ARGV", r.Args)
 		raised := l.Try(func() { reply = r.toReply(l, l.Call(l.NewFunction(r.script.code)), 0) })
 		if ok = raised == nil; !ok {
 			reply = onekey.Error(fmt.Sprintf("%s script: %s, on %s.", explain(raised.Value), r.script.SHA, raised.Place()))

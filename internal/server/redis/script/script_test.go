@@ -22,7 +22,7 @@ func evaluate(e *Engine, source string) (core.GuardedValue, string) {
 	if line != "" {
 		return core.GuardedValue{}, line
 	}
-	v, reply := s.Command([][]byte{[]byte("k")}, nil, false).Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
+	v, reply := s.Command(Call{Keys: [][]byte{[]byte("k")}}).Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
 	return v, string(reply.Data)
 }
 
@@ -169,7 +169,7 @@ func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
 		for range cap(e.turns) {
 			e.takeTurn()
 		}
-		both := onekey.Transaction([]onekey.Command{incr, s.Command([][]byte{key}, nil, false), incr}, nil)
+		both := onekey.Transaction([]onekey.Command{incr, s.Command(Call{Keys: [][]byte{key}}), incr}, nil)
 		if v, reply := both.Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
 			t.Errorf("the value is %q, and the reply %+v", v.Data, reply)
 		}

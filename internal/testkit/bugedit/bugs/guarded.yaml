@@ -446,3 +446,11 @@
   edits:
     - in: server/batch.Job.needsTimeLeft
       start: return false
+
+- name: unread-key-is-missing
+  mistake: A script commits although it has taken an unread key for a missing one.
+  search: {plans: guarded, seeds: 20, checkers: [redis]}
+  edits:
+    - in: server/redis/script.run.apply
+      after: reply, ok :=
+      code: r.unread = nil

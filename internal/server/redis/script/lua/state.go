@@ -103,6 +103,9 @@ func (s *State) CheckTime() {
 
 func (s *State) outOfTime() { s.Stop("the script needs more than %v", s.limits.Time) }
 
+// Steps returns the steps of the run so far.
+func (s *State) Steps() int { return s.steps }
+
 func (s *State) countStep() {
 	s.steps++
 	if s.steps > s.limits.Steps {

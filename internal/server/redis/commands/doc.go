@@ -1,0 +1,7 @@
+// Package commands has one row for each Redis command: its arguments, what it does, where it works, and why it is refused elsewhere.
+// The server's tables, its refusals, COMMAND, dynamo check-redis and the list in the manual are derived from these rows.
+//
+//	command.go  what a row says
+//	table.go    the commands that some database has
+//	missing.go  those that no database has
+package commands

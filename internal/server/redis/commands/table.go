@@ -1,0 +1,229 @@
+package commands
+
+// Why database 0 lacks a command.
+const (
+	noWatch     = "two nodes could change the key at the same time without noticing it"
+	noConsensus = "two nodes could execute it at the same time, so it would not work as a lock"
+	noChange    = "it reads and writes in two steps, and would lose concurrent writes"
+	noScripts   = "database 0 runs no scripts, because two nodes could run them at the same time"
+	noFractions = "numbers with a fraction do not add up to the same sum on all nodes, unlike those of INCRBY"
+	noTwoKeys   = "database 0 cannot use several keys in one step"
+	noSorted    = "sorted sets would not merge"
+)
+
+// Groups returns the commands that some database has.
+func Groups() []Group {
+	return []Group{
+		{"strings", forStrings()},
+		{"counters", forCounters()},
+		{"sets", forSets()},
+		{"hashes", forHashes()},
+		{"sorted sets", forSortedSets()},
+		{"keys", forKeys()},
+		{"expiry", forExpiry()},
+		{"transactions", forTransactions()},
+		{"scripts", forScripts()},
+		{"key listings", forListings()},
+		{"messages", forMessages()},
+		{"connection", forConnections()},
+		{"for tools", forTools()},
+	}
+}
+
+func forStrings() []Command {
+	return []Command{
+		{"get", 2, OneKey, Reads, Everywhere, "the value of a key", ""},
+		{"set", -3, OneKey, Writes, Everywhere, "replaces a value; with EX, PX, EXAT, PXAT, KEEPTTL and GET, and for guarded keys NX and XX", ""},
+		{"mget", -2, OnlyKeys, Reads, Everywhere, "the values of several keys", ""},
+		{"mset", -3, Pairs, Writes, Everywhere, "writes several keys, each independently", ""},
+		{"getdel", 2, OneKey, Reads | Writes, Everywhere, "reads and deletes a key", ""},
+		{"getex", -2, OneKey, Reads | Writes, Everywhere, "reads a value and changes when it expires", ""},
+		{"getset", 3, OneKey, Reads | Writes, Everywhere, "SET with GET", ""},
+		{"setex", 4, OneKey, Writes, Everywhere, "SET with EX", ""},
+		{"psetex", 4, OneKey, Writes, Everywhere, "SET with PX", ""},
+		{"strlen", 2, OneKey, Reads, Everywhere, "the length of a value", ""},
+		{"getrange", 4, OneKey, Reads, Everywhere, "part of a value", ""},
+		{"substr", 4, OneKey, Reads, Everywhere, "GETRANGE", ""},
+		{"setnx", 3, OneKey, Writes, Conditions, "SET with NX", noConsensus},
+		{"msetnx", -3, Pairs, Writes | Atomic, Guarded, "sets several values if none of the keys exists", noConsensus},
+		{"append", 3, OneKey, Writes, Guarded, "adds to the end of a value", noChange},
+		{"setrange", 4, OneKey, Writes, Guarded, "replaces part of a value", noChange},
+	}
+}
+
+func forCounters() []Command {
+	return []Command{
+		{"incr", 2, OneKey, Reads | Writes, Everywhere, "adds 1 to a number", ""},
+		{"decr", 2, OneKey, Reads | Writes, Everywhere, "subtracts 1 from a number", ""},
+		{"incrby", 3, OneKey, Reads | Writes, Everywhere, "adds to a number", ""},
+		{"decrby", 3, OneKey, Reads | Writes, Everywhere, "subtracts from a number", ""},
+		{"incrbyfloat", 3, OneKey, Reads | Writes, Guarded, "adds a fraction to a number", noFractions},
+	}
+}
+
+func forSets() []Command {
+	return []Command{
+		{"sadd", -3, OneKey, Writes, Everywhere, "adds members to a set", ""},
+		{"srem", -3, OneKey, Writes, Everywhere, "removes members from a set", ""},
+		{"smembers", 2, OneKey, Reads, Everywhere, "all members of a set", ""},
+		{"sismember", 3, OneKey, Reads, Everywhere, "whether a set has a member", ""},
+		{"smismember", -3, OneKey, Reads, Everywhere, "whether a set has each of the given members", ""},
+		{"scard", 2, OneKey, Reads, Everywhere, "the number of members", ""},
+		{"sscan", -3, OneKey, Reads, Everywhere, "all members of a set in one reply; with MATCH", ""},
+		{"spop", -2, OneKey, Reads | Writes, Guarded, "removes random members from a set", "two nodes could remove and return the same member"},
+		{"srandmember", -2, OneKey, Reads, Guarded, "random members of a set", "database 0 does not pick members at random"},
+		{"sunion", -2, OnlyKeys, Reads | Atomic, Guarded, "the members of any of the sets", noTwoKeys},
+		{"sinter", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that all sets have", noTwoKeys},
+		{"sdiff", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that only the first set has", noTwoKeys},
+		{"sunionstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SUNION in the first key", noTwoKeys},
+		{"sinterstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SINTER in the first key", noTwoKeys},
+		{"sdiffstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SDIFF in the first key", noTwoKeys},
+	}
+}
+
+func forHashes() []Command {
+	return []Command{
+		{"hset", -4, OneKey, Writes, Everywhere, "sets fields of a hash", ""},
+		{"hmset", -4, OneKey, Writes, Everywhere, "HSET with the reply OK", ""},
+		{"hget", 3, OneKey, Reads, Everywhere, "the value of a field", ""},
+		{"hmget", -3, OneKey, Reads, Everywhere, "the values of the given fields", ""},
+		{"hgetall", 2, OneKey, Reads, Everywhere, "all fields with their values", ""},
+		{"hdel", -3, OneKey, Writes, Everywhere, "removes fields from a hash", ""},
+		{"hkeys", 2, OneKey, Reads, Everywhere, "the names of all fields", ""},
+		{"hvals", 2, OneKey, Reads, Everywhere, "the values of all fields", ""},
+		{"hlen", 2, OneKey, Reads, Everywhere, "the number of fields", ""},
+		{"hexists", 3, OneKey, Reads, Everywhere, "whether a hash has a field", ""},
+		{"hstrlen", 3, OneKey, Reads, Everywhere, "the length of a field's value", ""},
+		{"hincrby", 4, OneKey, Reads | Writes, Everywhere, "adds to the number in a field", ""},
+		{"hscan", -3, OneKey, Reads, Everywhere, "all fields in one reply; with MATCH", ""},
+		{"hsetnx", 4, OneKey, Writes, Conditions, "sets a field unless it exists", noConsensus},
+		{"hincrbyfloat", 4, OneKey, Reads | Writes, Guarded, "adds a fraction to the number in a field", noFractions},
+	}
+}
+
+func forSortedSets() []Command {
+	return []Command{
+		// With INCR, ZADD shows a score.
+		{"zadd", -4, OneKey, Reads | Writes, Guarded, "adds members to a sorted set, or changes their scores; with NX, XX, GT, LT, CH and INCR", noSorted},
+		{"zincrby", 4, OneKey, Reads | Writes, Guarded, "adds to the score of a member", noSorted},
+		{"zrem", -3, OneKey, Writes, Guarded, "removes members from a sorted set", noSorted},
+		{"zpopmin", -2, OneKey, Reads | Writes, Guarded, "removes the members with the lowest scores", noSorted},
+		{"zpopmax", -2, OneKey, Reads | Writes, Guarded, "removes the members with the highest scores", noSorted},
+		{"zcard", 2, OneKey, Reads, Guarded, "the number of members of a sorted set", noSorted},
+		{"zscore", 3, OneKey, Reads, Guarded, "the score of a member", noSorted},
+		{"zmscore", -3, OneKey, Reads, Guarded, "the scores of the given members", noSorted},
+		{"zrank", -3, OneKey, Reads, Guarded, "the rank of a member, from the lowest score", noSorted},
+		{"zrevrank", -3, OneKey, Reads, Guarded, "the rank of a member, from the highest score", noSorted},
+		{"zrandmember", -2, OneKey, Reads, Guarded, "random members of a sorted set", noSorted},
+		{"zscan", -3, OneKey, Reads, Guarded, "all members of a sorted set in one reply; with MATCH", noSorted},
+		{"zrange", -4, OneKey, Reads, Guarded, "the members in a range; with BYSCORE, BYLEX, REV, LIMIT and WITHSCORES", noSorted},
+		{"zrevrange", -4, OneKey, Reads, Guarded, "ZRANGE with REV", noSorted},
+		{"zrangebyscore", -4, OneKey, Reads, Guarded, "ZRANGE with BYSCORE", noSorted},
+		{"zrevrangebyscore", -4, OneKey, Reads, Guarded, "ZRANGE with BYSCORE and REV", noSorted},
+		{"zrangebylex", -4, OneKey, Reads, Guarded, "ZRANGE with BYLEX", noSorted},
+		{"zrevrangebylex", -4, OneKey, Reads, Guarded, "ZRANGE with BYLEX and REV", noSorted},
+		{"zcount", 4, OneKey, Reads, Guarded, "the number of members between two scores", noSorted},
+		{"zlexcount", 4, OneKey, Reads, Guarded, "the number of members between two names", noSorted},
+		{"zremrangebyrank", 4, OneKey, Writes, Guarded, "removes the members between two ranks", noSorted},
+		{"zremrangebyscore", 4, OneKey, Writes, Guarded, "removes the members between two scores", noSorted},
+		{"zremrangebylex", 4, OneKey, Writes, Guarded, "removes the members between two names", noSorted},
+	}
+}
+
+func forKeys() []Command {
+	return []Command{
+		{"del", -2, OnlyKeys, Writes, Everywhere, "deletes keys", ""},
+		{"unlink", -2, OnlyKeys, Writes, Everywhere, "DEL", ""},
+		{"exists", -2, OnlyKeys, Reads, Everywhere, "the number of keys that exist", ""},
+		{"touch", -2, OnlyKeys, Reads, Everywhere, "EXISTS", ""},
+		{"type", 2, OneKey, Reads, Everywhere, "the type of a value", ""},
+		{"rename", 3, TwoKeys, Reads | Writes | Atomic, Everywhere, "moves a value to another key; in database 0 it copies the value, and then deletes it", ""},
+		{"renamenx", 3, TwoKeys, Reads | Writes | Atomic, Guarded, "RENAME unless the new key exists", noConsensus},
+		{"guard.version", 2, OneKey, Reads, Guarded, "the value of a key and its version, which is a fencing token", "the keys of database 0 have no versions"},
+		{"flushdb", -1, NoKey, Lists | Writes, Caches, "deletes all keys one by one", "databases 0 and 1 have the keys and locks of all interfaces"},
+	}
+}
+
+func forExpiry() []Command {
+	return []Command{
+		{"expire", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
+		{"pexpire", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
+		{"expireat", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
+		{"pexpireat", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
+		{"ttl", 2, OneKey, Reads, Everywhere, "the time until a value expires", ""},
+		{"pttl", 2, OneKey, Reads, Everywhere, "the time until a value expires", ""},
+		{"expiretime", 2, OneKey, Reads, Everywhere, "when a value expires", ""},
+		{"pexpiretime", 2, OneKey, Reads, Everywhere, "when a value expires", ""},
+		{"persist", 2, OneKey, Writes, Everywhere, "removes a value's TTL", ""},
+	}
+}
+
+func forTransactions() []Command {
+	return []Command{
+		{"multi", 1, NoKey, Quick, Everywhere, "begins a transaction; in database 0 its commands must have the same key", ""},
+		{"exec", 1, NoKey, 0, Everywhere, "executes a transaction in one step", ""},
+		{"discard", 1, NoKey, 0, Everywhere, "ends a transaction without executing it", ""},
+		{"watch", -2, OnlyKeys, Reads, Guarded, "makes the next transaction fail if one of the keys changes", noWatch},
+		{"unwatch", 1, NoKey, Queues, Guarded, "ends WATCH", noWatch},
+	}
+}
+
+func forScripts() []Command {
+	return []Command{
+		{"eval", -3, Counted, Reads | Writes | Atomic | Queues, Conditions, "runs a Lua script", noScripts},
+		{"evalsha", -3, Counted, Reads | Writes | Atomic | Queues, Conditions, "EVAL for a script that was loaded at any node", noScripts},
+		{"eval_ro", -3, Counted, Reads | Atomic | Queues, Conditions, "EVAL for a script that only reads", noScripts},
+		{"evalsha_ro", -3, Counted, Reads | Atomic | Queues, Conditions, "EVALSHA for a script that only reads", noScripts},
+		{"script", -2, NoKey, 0, Conditions, "LOAD, EXISTS and FLUSH", noScripts},
+	}
+}
+
+func forListings() []Command {
+	return []Command{
+		{"scan", -2, NoKey, Lists, Everywhere, "some keys; with MATCH, COUNT and TYPE", ""},
+		{"keys", 2, NoKey, Lists, Everywhere, "all keys that match a pattern", ""},
+		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys, which are counted one by one", ""},
+		{"randomkey", 1, NoKey, Lists, Everywhere, "any key", ""},
+	}
+}
+
+func forMessages() []Command {
+	return []Command{
+		{"publish", 3, NoKey, Barrier | Queues, Everywhere, "sends a message to the subscribers at all nodes, and counts those at this node", ""},
+		{"subscribe", -2, NoKey, 0, Everywhere, "receives the messages of the given channels", ""},
+		{"psubscribe", -2, NoKey, 0, Everywhere, "receives the messages of the channels that match the given patterns", ""},
+		{"unsubscribe", -1, NoKey, 0, Everywhere, "ends SUBSCRIBE", ""},
+		{"punsubscribe", -1, NoKey, 0, Everywhere, "ends PSUBSCRIBE", ""},
+	}
+}
+
+func forConnections() []Command {
+	return []Command{
+		{"auth", -2, NoKey, Open, Everywhere, "authenticates the client: AUTH [user] secret", ""},
+		{"hello", -1, NoKey, Open, Everywhere, "chooses RESP2 or RESP3; with AUTH and SETNAME", ""},
+		{"ping", -1, NoKey, Quick | Queues, Everywhere, "PONG, or the argument", ""},
+		{"echo", 2, NoKey, Quick | Queues, Everywhere, "the argument", ""},
+		{"select", 2, NoKey, Queues, Everywhere, "chooses a database; 1 to 15 have guarded keys", ""},
+		{"client", -2, NoKey, 0, Everywhere, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH", ""},
+		{"sentinel", -2, NoKey, 0, Everywhere, "names a serving node: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES", ""},
+		{"wait", 3, NoKey, Barrier, Everywhere, "the number of additional copies of the connection's writes", ""},
+		{"reset", 1, NoKey, Open, Everywhere, "resets the connection", ""},
+		{"quit", -1, NoKey, Open, Everywhere, "closes the connection", ""},
+	}
+}
+
+func forTools() []Command {
+	return []Command{
+		{"info", -1, NoKey, 0, Everywhere, "information about the node, for tools that expect it", ""},
+		{"config", -2, NoKey, 0, Everywhere, "only GET", ""},
+		{"command", -1, NoKey, Inspects, Everywhere, "COUNT, LIST, INFO, DOCS and GETKEYS", ""},
+		{"role", 1, NoKey, 0, Everywhere, "master, because every node accepts writes", ""},
+		{"time", 1, NoKey, Queues, Everywhere, "the node's time", ""},
+		{"acl", -2, NoKey, 0, Everywhere, "only WHOAMI", ""},
+		{"cluster", -2, NoKey, 0, Everywhere, "not supported: any node serves any key", ""},
+		{"memory", -2, SecondKey, Reads | Inspects, Everywhere, "only USAGE: the bytes of a key in one replica", ""},
+		{"readonly", 1, NoKey, Quick, Everywhere, "OK, because any node serves reads", ""},
+		{"readwrite", 1, NoKey, Quick, Everywhere, "OK, because any node serves writes", ""},
+		{"slowlog", -2, NoKey, 0, Everywhere, "GET, LEN and RESET for the slow requests of this node, from all interfaces", ""},
+	}
+}

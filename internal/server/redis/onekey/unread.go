@@ -1,0 +1,42 @@
+package onekey
+
+import "slices"
+
+// A script may use keys that it has not declared. The node has not read them, so that run is discarded: it changes nothing, and its
+// reply names the keys. The command then runs again with these keys too.
+
+// Unread returns the reply of a run that was discarded because it has used these keys.
+func Unread(keys [][]byte) Reply {
+	r := Reply{Kind: KindDiscarded}
+	for _, key := range keys {
+		r.Items = append(r.Items, Bulk(key))
+	}
+	return r
+}
+
+// UnreadKeys returns the argument of Unread, or nil for other replies.
+func (r Reply) UnreadKeys() (keys [][]byte) {
+	if r.Kind == KindDiscarded {
+		for _, item := range r.Items {
+			keys = append(keys, item.Data)
+		}
+	}
+	return keys
+}
+
+// WithKeys returns a script or transaction as a command for other keys. They must include its own, and these must come first.
+func (c Command) WithKeys(keys [][]byte) Command {
+	wider := Across(keys, func(vs Values, env Env) Reply { return vs.Run(&c, env) })
+	wider.ReadOnly = c.ReadOnly
+	wider.Branches = c.Branches
+	return wider
+}
+
+// TryUse marks a key as used. It returns false if the key is not one of vs.
+func (vs Values) TryUse(key []byte) bool {
+	i := slices.IndexFunc(vs, hasKey(key))
+	if i >= 0 {
+		vs[i].Used = true
+	}
+	return i >= 0
+}

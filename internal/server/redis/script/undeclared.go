@@ -1,0 +1,45 @@
+package script
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
+)
+
+// checkKeys returns an error line if the script must not use one of the keys of a command.
+func (r *run) checkKeys(name string, c *onekey.Command) string {
+	line := r.checkKey(name, c.Key)
+	for i := 0; i < len(c.Others) && line == ""; i++ {
+		line = r.checkKey(name, c.Others[i])
+	}
+	return line
+}
+
+func (r *run) checkKey(command string, key []byte) string {
+	switch {
+	case len(key) == 0:
+		r.env.Effects.Refuse(command, refusal.Limit)
+		return "ERR a key cannot be empty"
+	case onekey.Contains(r.Keys, key):
+		return ""
+	case r.Database == 0:
+		r.env.Effects.Refuse(command, refusal.UndeclaredKey)
+		return "ERR a script in database 0 can only use the keys in KEYS; " + refusal.UseGuarded
+	}
+	// This also applies to a key that the node has read, because another command of the transaction may have needed fewer rights for it.
+	return r.env.Effects.MayUse(r.Database, key, r.ReadOnly)
+}
+
+// addUnread treats a key as missing if the node has not read it. The script goes on, so that one run finds as many keys as possible.
+func (r *run) addUnread(l *lua.State, key []byte) {
+	// The next run keeps only the keys that are marked as used, even if this one stops before it executes their command.
+	if r.read.TryUse(key) || onekey.Contains(r.unread, key) {
+		return
+	}
+	r.unread = append(r.unread, key)
+	r.values = append(r.values, onekey.Value{Key: key})
+	if len(r.values) > core.MaxTransactionKeys {
+		l.Stop("the script has too many keys") // the client does not see this text, because the run is discarded
+	}
+}

@@ -1,0 +1,39 @@
+package redis
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
+)
+
+func TestRefusalsSayWhereCommandsWork(t *testing.T) {
+	for _, row := range commands.All() {
+		if (row.WhyNot == "") != (row.Where == commands.Everywhere) || (row.About == "") != (row.Where == commands.Nowhere) {
+			t.Errorf("%s lacks a description or a reason, or has one too many", row.Name)
+		}
+		if row.Where == commands.Everywhere {
+			continue
+		}
+		if namesSetting := strings.Contains(row.Refusal(), "--redis-database-0"); namesSetting != (row.Where != commands.Nowhere) {
+			t.Errorf("wrong advice about --redis-database-0: %s", row.Refusal())
+		}
+		if namesSetting := strings.Contains(row.Refusal(), "--redis-conditions"); namesSetting != (row.Where == commands.Conditions) {
+			t.Errorf("wrong advice about --redis-conditions: %s", row.Refusal())
+		}
+	}
+}
+
+func TestEachHandlerHasARow(t *testing.T) {
+	k := newCatalogue()
+	for name := range directHandlers() {
+		if cmd := k.find(name); cmd == nil || cmd.refused {
+			t.Errorf("no database uses the handler of %s", name)
+		}
+	}
+	for name, spec := range k.specs {
+		if spec.Name != name || spec.Where == commands.Nowhere {
+			t.Errorf("no database has the command %s of package onekey", name)
+		}
+	}
+}
