@@ -914,6 +914,8 @@ type Envelope struct {
 	//	*Envelope_Lease
 	//	*Envelope_Changed
 	//	*Envelope_Published
+	//	*Envelope_ScriptAsk
+	//	*Envelope_ScriptReply
 	Message       isEnvelope_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1465,6 +1467,24 @@ func (x *Envelope) GetPublished() *Published {
 	return nil
 }
 
+func (x *Envelope) GetScriptAsk() *ScriptAsk {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ScriptAsk); ok {
+			return x.ScriptAsk
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetScriptReply() *ScriptReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ScriptReply); ok {
+			return x.ScriptReply
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Message interface {
 	isEnvelope_Message()
 }
@@ -1661,6 +1681,14 @@ type Envelope_Published struct {
 	Published *Published `protobuf:"bytes,90,opt,name=published,proto3,oneof"`
 }
 
+type Envelope_ScriptAsk struct {
+	ScriptAsk *ScriptAsk `protobuf:"bytes,92,opt,name=script_ask,json=scriptAsk,proto3,oneof"`
+}
+
+type Envelope_ScriptReply struct {
+	ScriptReply *ScriptReply `protobuf:"bytes,93,opt,name=script_reply,json=scriptReply,proto3,oneof"`
+}
+
 func (*Envelope_Apply) isEnvelope_Message() {}
 
 func (*Envelope_Applied) isEnvelope_Message() {}
@@ -1757,6 +1785,10 @@ func (*Envelope_Changed) isEnvelope_Message() {}
 
 func (*Envelope_Published) isEnvelope_Message() {}
 
+func (*Envelope_ScriptAsk) isEnvelope_Message() {}
+
+func (*Envelope_ScriptReply) isEnvelope_Message() {}
+
 // Published carries the messages that clients of Redis have published at the sender. It needs format 17, and has no reply.
 type Published struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1839,6 +1871,115 @@ func (x *Published) GetMore() bool {
 	return false
 }
 
+// ScriptAsk asks for a Redis script in the receiver's own cache. It needs format 21.
+type ScriptAsk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sha is the SHA-1 of the source, in 20 bytes.
+	Sha           []byte `protobuf:"bytes,1,opt,name=sha,proto3" json:"sha,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScriptAsk) Reset() {
+	*x = ScriptAsk{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScriptAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScriptAsk) ProtoMessage() {}
+
+func (x *ScriptAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScriptAsk.ProtoReflect.Descriptor instead.
+func (*ScriptAsk) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ScriptAsk) GetSha() []byte {
+	if x != nil {
+		return x.Sha
+	}
+	return nil
+}
+
+// ScriptReply answers a ScriptAsk.
+type ScriptReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Found bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	// Source has up to 64 KiB.
+	Source []byte `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// Age is the time in nanoseconds since a client has last sent the source, to the sender or to the node from which it was fetched.
+	Age           uint64 `protobuf:"varint,3,opt,name=age,proto3" json:"age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScriptReply) Reset() {
+	*x = ScriptReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScriptReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScriptReply) ProtoMessage() {}
+
+func (x *ScriptReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScriptReply.ProtoReflect.Descriptor instead.
+func (*ScriptReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ScriptReply) GetFound() bool {
+	if x != nil {
+		return x.Found
+	}
+	return false
+}
+
+func (x *ScriptReply) GetSource() []byte {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *ScriptReply) GetAge() uint64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
 // RowRange has the rows of a collection whose sort keys are at least from, and below to. An empty bound is none.
 type RowRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1853,7 +1994,7 @@ type RowRange struct {
 
 func (x *RowRange) Reset() {
 	*x = RowRange{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2006,7 @@ func (x *RowRange) String() string {
 func (*RowRange) ProtoMessage() {}
 
 func (x *RowRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2019,7 @@ func (x *RowRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowRange.ProtoReflect.Descriptor instead.
 func (*RowRange) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RowRange) GetCollection() []byte {
@@ -1938,7 +2079,7 @@ type Follow struct {
 
 func (x *Follow) Reset() {
 	*x = Follow{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2091,7 @@ func (x *Follow) String() string {
 func (*Follow) ProtoMessage() {}
 
 func (x *Follow) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2104,7 @@ func (x *Follow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Follow.ProtoReflect.Descriptor instead.
 func (*Follow) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Follow) GetCollection() []byte {
@@ -2085,7 +2226,7 @@ type Followed struct {
 
 func (x *Followed) Reset() {
 	*x = Followed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2238,7 @@ func (x *Followed) String() string {
 func (*Followed) ProtoMessage() {}
 
 func (x *Followed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2251,7 @@ func (x *Followed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Followed.ProtoReflect.Descriptor instead.
 func (*Followed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Followed) GetItems() []*Item {
@@ -2216,7 +2357,7 @@ type RowMark struct {
 
 func (x *RowMark) Reset() {
 	*x = RowMark{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2369,7 @@ func (x *RowMark) String() string {
 func (*RowMark) ProtoMessage() {}
 
 func (x *RowMark) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2382,7 @@ func (x *RowMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowMark.ProtoReflect.Descriptor instead.
 func (*RowMark) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RowMark) GetSortKey() []byte {
@@ -2275,7 +2416,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2428,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2441,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Lease) GetTopic() uint64 {
@@ -2320,7 +2461,7 @@ type Changed struct {
 
 func (x *Changed) Reset() {
 	*x = Changed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2473,7 @@ func (x *Changed) String() string {
 func (*Changed) ProtoMessage() {}
 
 func (x *Changed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2486,7 @@ func (x *Changed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changed.ProtoReflect.Descriptor instead.
 func (*Changed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Changed) GetTopic() uint64 {
@@ -2370,7 +2511,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2523,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2536,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Relay) GetKey() []byte {
@@ -2435,7 +2576,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2588,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2601,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 // TreeCompare asks which of the sender's hashes differ from the receiver's.
@@ -2481,7 +2622,7 @@ type TreeCompare struct {
 
 func (x *TreeCompare) Reset() {
 	*x = TreeCompare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2634,7 @@ func (x *TreeCompare) String() string {
 func (*TreeCompare) ProtoMessage() {}
 
 func (x *TreeCompare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2647,7 @@ func (x *TreeCompare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeCompare.ProtoReflect.Descriptor instead.
 func (*TreeCompare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TreeCompare) GetFormat() uint32 {
@@ -2552,7 +2693,7 @@ type TreeDiffer struct {
 
 func (x *TreeDiffer) Reset() {
 	*x = TreeDiffer{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2564,7 +2705,7 @@ func (x *TreeDiffer) String() string {
 func (*TreeDiffer) ProtoMessage() {}
 
 func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2577,7 +2718,7 @@ func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeDiffer.ProtoReflect.Descriptor instead.
 func (*TreeDiffer) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TreeDiffer) GetDiffer() []uint32 {
@@ -2619,7 +2760,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +2772,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +2785,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Barrier) GetTarget() string {
@@ -2709,7 +2850,7 @@ type BarrierReply struct {
 
 func (x *BarrierReply) Reset() {
 	*x = BarrierReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2862,7 @@ func (x *BarrierReply) String() string {
 func (*BarrierReply) ProtoMessage() {}
 
 func (x *BarrierReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2875,7 @@ func (x *BarrierReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BarrierReply.ProtoReflect.Descriptor instead.
 func (*BarrierReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BarrierReply) GetShards() uint32 {
@@ -2777,7 +2918,7 @@ type CellsAsk struct {
 
 func (x *CellsAsk) Reset() {
 	*x = CellsAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2930,7 @@ func (x *CellsAsk) String() string {
 func (*CellsAsk) ProtoMessage() {}
 
 func (x *CellsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2943,7 @@ func (x *CellsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
 func (*CellsAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CellsAsk) GetLeaves() []uint32 {
@@ -2832,7 +2973,7 @@ type CellsReply struct {
 
 func (x *CellsReply) Reset() {
 	*x = CellsReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2844,7 +2985,7 @@ func (x *CellsReply) String() string {
 func (*CellsReply) ProtoMessage() {}
 
 func (x *CellsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +2998,7 @@ func (x *CellsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
 func (*CellsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CellsReply) GetDepth() uint32 {
@@ -2889,7 +3030,7 @@ type BucketAsk struct {
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +3042,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2914,7 +3055,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -2952,7 +3093,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3105,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3118,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -3012,7 +3153,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3024,7 +3165,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3037,7 +3178,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -3073,7 +3214,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3226,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3239,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -3150,7 +3291,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3303,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3316,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -3204,7 +3345,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3357,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3370,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -3262,7 +3403,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3274,7 +3415,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3287,7 +3428,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -3310,7 +3451,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3322,7 +3463,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3335,7 +3476,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Read) GetKey() []byte {
@@ -3408,7 +3549,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3561,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3574,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -3537,7 +3678,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3690,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3703,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -3656,7 +3797,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3668,7 +3809,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3681,7 +3822,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -3727,7 +3868,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3880,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3893,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -3825,7 +3966,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +3978,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +3991,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -3905,7 +4046,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3917,7 +4058,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3930,7 +4071,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Slice) GetItems() []*Item {
@@ -3951,7 +4092,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3963,7 +4104,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3976,7 +4117,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Item) GetKey() []byte {
@@ -4020,7 +4161,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4173,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4186,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *List) GetAfter() []byte {
@@ -4132,7 +4273,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +4285,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +4298,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -4223,7 +4364,7 @@ type Track struct {
 
 func (x *Track) Reset() {
 	*x = Track{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4235,7 +4376,7 @@ func (x *Track) String() string {
 func (*Track) ProtoMessage() {}
 
 func (x *Track) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4248,7 +4389,7 @@ func (x *Track) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Track.ProtoReflect.Descriptor instead.
 func (*Track) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Track) GetRound() uint64 {
@@ -4308,7 +4449,7 @@ type Tracked struct {
 
 func (x *Tracked) Reset() {
 	*x = Tracked{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4461,7 @@ func (x *Tracked) String() string {
 func (*Tracked) ProtoMessage() {}
 
 func (x *Tracked) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +4474,7 @@ func (x *Tracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracked.ProtoReflect.Descriptor instead.
 func (*Tracked) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Tracked) GetSerial() uint64 {
@@ -4374,7 +4515,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4527,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4540,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -4441,7 +4582,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4594,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4607,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -4494,7 +4635,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4506,7 +4647,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4519,7 +4660,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -4541,7 +4682,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4553,7 +4694,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4566,7 +4707,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -4601,7 +4742,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4613,7 +4754,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4626,7 +4767,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -4662,7 +4803,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4674,7 +4815,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4687,7 +4828,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -4779,7 +4920,7 @@ type ProposedStep struct {
 
 func (x *ProposedStep) Reset() {
 	*x = ProposedStep{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +4932,7 @@ func (x *ProposedStep) String() string {
 func (*ProposedStep) ProtoMessage() {}
 
 func (x *ProposedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +4945,7 @@ func (x *ProposedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedStep.ProtoReflect.Descriptor instead.
 func (*ProposedStep) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ProposedStep) GetKind() uint32 {
@@ -4888,7 +5029,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +5041,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5054,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -4975,7 +5116,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5128,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5141,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -5078,7 +5219,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5231,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5244,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -5160,7 +5301,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5172,7 +5313,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5185,7 +5326,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -5227,7 +5368,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5239,7 +5380,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5252,7 +5393,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -5342,7 +5483,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5495,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5508,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -5451,7 +5592,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5463,7 +5604,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5476,7 +5617,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -5563,7 +5704,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5716,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5729,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -5633,7 +5774,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5786,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5799,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -5713,7 +5854,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5725,7 +5866,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5738,7 +5879,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -5829,7 +5970,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +5982,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +5995,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -5917,7 +6058,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6070,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6083,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -6001,7 +6142,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6013,7 +6154,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6026,7 +6167,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -6070,7 +6211,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6082,7 +6223,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6095,7 +6236,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -6158,7 +6299,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6311,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6324,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -6216,7 +6357,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6369,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6382,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -6282,7 +6423,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6294,7 +6435,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6307,7 +6448,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -6327,7 +6468,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +6480,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +6493,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -6420,7 +6561,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6573,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6586,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -6627,7 +6768,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6639,7 +6780,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6652,7 +6793,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -6715,7 +6856,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6727,7 +6868,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6740,7 +6881,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -6785,7 +6926,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6797,7 +6938,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6810,7 +6951,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -6914,7 +7055,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6926,7 +7067,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6939,7 +7080,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Member) GetId() string {
@@ -7223,7 +7364,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7235,7 +7376,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7248,7 +7389,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -7329,7 +7470,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7341,7 +7482,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7354,7 +7495,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Options) GetR() uint32 {
@@ -7442,7 +7583,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7454,7 +7595,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7467,7 +7608,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Result) GetCode() Code {
@@ -7555,7 +7696,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xf2\x14\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xe6\x15\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -7622,14 +7763,23 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bfollowed\x18> \x01(\v2\x13.dynamo.v1.FollowedH\x00R\bfollowed\x12(\n" +
 	"\x05lease\x18? \x01(\v2\x10.dynamo.v1.LeaseH\x00R\x05lease\x12.\n" +
 	"\achanged\x18@ \x01(\v2\x12.dynamo.v1.ChangedH\x00R\achanged\x124\n" +
-	"\tpublished\x18Z \x01(\v2\x14.dynamo.v1.PublishedH\x00R\tpublishedB\t\n" +
+	"\tpublished\x18Z \x01(\v2\x14.dynamo.v1.PublishedH\x00R\tpublished\x125\n" +
+	"\n" +
+	"script_ask\x18\\ \x01(\v2\x14.dynamo.v1.ScriptAskH\x00R\tscriptAsk\x12;\n" +
+	"\fscript_reply\x18] \x01(\v2\x16.dynamo.v1.ScriptReplyH\x00R\vscriptReplyB\t\n" +
 	"\amessageJ\x04\bA\x10BJ\x04\bB\x10C\"\x81\x01\n" +
 	"\tPublished\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05quiet\x18\x02 \x01(\x04R\x05quiet\x12\x1a\n" +
 	"\bmessages\x18\x03 \x01(\fR\bmessages\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\rR\x06offset\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"h\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"\x1d\n" +
+	"\tScriptAsk\x12\x10\n" +
+	"\x03sha\x18\x01 \x01(\fR\x03sha\"M\n" +
+	"\vScriptReply\x12\x14\n" +
+	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\fR\x06source\x12\x10\n" +
+	"\x03age\x18\x03 \x01(\x04R\x03age\"h\n" +
 	"\bRowRange\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
@@ -8198,7 +8348,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -8214,178 +8364,182 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*PartAnswer)(nil),    // 11: dynamo.v1.PartAnswer
 	(*Envelope)(nil),      // 12: dynamo.v1.Envelope
 	(*Published)(nil),     // 13: dynamo.v1.Published
-	(*RowRange)(nil),      // 14: dynamo.v1.RowRange
-	(*Follow)(nil),        // 15: dynamo.v1.Follow
-	(*Followed)(nil),      // 16: dynamo.v1.Followed
-	(*RowMark)(nil),       // 17: dynamo.v1.RowMark
-	(*Lease)(nil),         // 18: dynamo.v1.Lease
-	(*Changed)(nil),       // 19: dynamo.v1.Changed
-	(*Relay)(nil),         // 20: dynamo.v1.Relay
-	(*Relayed)(nil),       // 21: dynamo.v1.Relayed
-	(*TreeCompare)(nil),   // 22: dynamo.v1.TreeCompare
-	(*TreeDiffer)(nil),    // 23: dynamo.v1.TreeDiffer
-	(*Barrier)(nil),       // 24: dynamo.v1.Barrier
-	(*BarrierReply)(nil),  // 25: dynamo.v1.BarrierReply
-	(*CellsAsk)(nil),      // 26: dynamo.v1.CellsAsk
-	(*CellsReply)(nil),    // 27: dynamo.v1.CellsReply
-	(*BucketAsk)(nil),     // 28: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 29: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 30: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 31: dynamo.v1.Apply
-	(*Applied)(nil),       // 32: dynamo.v1.Applied
-	(*Hint)(nil),          // 33: dynamo.v1.Hint
-	(*Hinted)(nil),        // 34: dynamo.v1.Hinted
-	(*Read)(nil),          // 35: dynamo.v1.Read
-	(*ReadReply)(nil),     // 36: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 37: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 38: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 39: dynamo.v1.Pull
-	(*PullReply)(nil),     // 40: dynamo.v1.PullReply
-	(*Slice)(nil),         // 41: dynamo.v1.Slice
-	(*Item)(nil),          // 42: dynamo.v1.Item
-	(*List)(nil),          // 43: dynamo.v1.List
-	(*Listed)(nil),        // 44: dynamo.v1.Listed
-	(*Track)(nil),         // 45: dynamo.v1.Track
-	(*Tracked)(nil),       // 46: dynamo.v1.Tracked
-	(*Confirm)(nil),       // 47: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 48: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 49: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 50: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 51: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 52: dynamo.v1.Propose
-	(*ProposedStep)(nil),  // 53: dynamo.v1.ProposedStep
-	(*ProposedWrite)(nil), // 54: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 55: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 56: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 57: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 58: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 59: dynamo.v1.Prepared
-	(*Accept)(nil),        // 60: dynamo.v1.Accept
-	(*Accepted)(nil),      // 61: dynamo.v1.Accepted
-	(*Erase)(nil),         // 62: dynamo.v1.Erase
-	(*Scan)(nil),          // 63: dynamo.v1.Scan
-	(*Scanned)(nil),       // 64: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 65: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 66: dynamo.v1.Vote
-	(*Voted)(nil),         // 67: dynamo.v1.Voted
-	(*Ballot)(nil),        // 68: dynamo.v1.Ballot
-	(*Refused)(nil),       // 69: dynamo.v1.Refused
-	(*Gossip)(nil),        // 70: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 71: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 72: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 73: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 74: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 75: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 76: dynamo.v1.Member
-	(*Fill)(nil),          // 77: dynamo.v1.Fill
-	(*Options)(nil),       // 78: dynamo.v1.Options
-	(*Result)(nil),        // 79: dynamo.v1.Result
+	(*ScriptAsk)(nil),     // 14: dynamo.v1.ScriptAsk
+	(*ScriptReply)(nil),   // 15: dynamo.v1.ScriptReply
+	(*RowRange)(nil),      // 16: dynamo.v1.RowRange
+	(*Follow)(nil),        // 17: dynamo.v1.Follow
+	(*Followed)(nil),      // 18: dynamo.v1.Followed
+	(*RowMark)(nil),       // 19: dynamo.v1.RowMark
+	(*Lease)(nil),         // 20: dynamo.v1.Lease
+	(*Changed)(nil),       // 21: dynamo.v1.Changed
+	(*Relay)(nil),         // 22: dynamo.v1.Relay
+	(*Relayed)(nil),       // 23: dynamo.v1.Relayed
+	(*TreeCompare)(nil),   // 24: dynamo.v1.TreeCompare
+	(*TreeDiffer)(nil),    // 25: dynamo.v1.TreeDiffer
+	(*Barrier)(nil),       // 26: dynamo.v1.Barrier
+	(*BarrierReply)(nil),  // 27: dynamo.v1.BarrierReply
+	(*CellsAsk)(nil),      // 28: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),    // 29: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),     // 30: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 31: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 32: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 33: dynamo.v1.Apply
+	(*Applied)(nil),       // 34: dynamo.v1.Applied
+	(*Hint)(nil),          // 35: dynamo.v1.Hint
+	(*Hinted)(nil),        // 36: dynamo.v1.Hinted
+	(*Read)(nil),          // 37: dynamo.v1.Read
+	(*ReadReply)(nil),     // 38: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 39: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 40: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 41: dynamo.v1.Pull
+	(*PullReply)(nil),     // 42: dynamo.v1.PullReply
+	(*Slice)(nil),         // 43: dynamo.v1.Slice
+	(*Item)(nil),          // 44: dynamo.v1.Item
+	(*List)(nil),          // 45: dynamo.v1.List
+	(*Listed)(nil),        // 46: dynamo.v1.Listed
+	(*Track)(nil),         // 47: dynamo.v1.Track
+	(*Tracked)(nil),       // 48: dynamo.v1.Tracked
+	(*Confirm)(nil),       // 49: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 50: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 51: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 52: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 53: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 54: dynamo.v1.Propose
+	(*ProposedStep)(nil),  // 55: dynamo.v1.ProposedStep
+	(*ProposedWrite)(nil), // 56: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 57: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 58: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 59: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 60: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 61: dynamo.v1.Prepared
+	(*Accept)(nil),        // 62: dynamo.v1.Accept
+	(*Accepted)(nil),      // 63: dynamo.v1.Accepted
+	(*Erase)(nil),         // 64: dynamo.v1.Erase
+	(*Scan)(nil),          // 65: dynamo.v1.Scan
+	(*Scanned)(nil),       // 66: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 67: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 68: dynamo.v1.Vote
+	(*Voted)(nil),         // 69: dynamo.v1.Voted
+	(*Ballot)(nil),        // 70: dynamo.v1.Ballot
+	(*Refused)(nil),       // 71: dynamo.v1.Refused
+	(*Gossip)(nil),        // 72: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 73: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 74: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 75: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 76: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 77: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 78: dynamo.v1.Member
+	(*Fill)(nil),          // 79: dynamo.v1.Fill
+	(*Options)(nil),       // 80: dynamo.v1.Options
+	(*Result)(nil),        // 81: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
-	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
-	10, // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
-	11, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
-	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	31, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	32, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	35, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	36, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	69, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	37, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	38, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	70, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	71, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	39, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	40, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
-	22, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
-	23, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	28, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	29, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	33, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	34, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	45, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
-	46, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
-	47, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	49, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	50, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	51, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	66, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	67, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	43, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	44, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	20, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	21, // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	24, // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
-	25, // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
-	52, // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	56, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	58, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	59, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	60, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	61, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	62, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	63, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	64, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	26, // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	27, // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	41, // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	15, // 47: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	16, // 48: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	18, // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	19, // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	13, // 51: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	42, // 52: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	42, // 53: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	17, // 54: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	30, // 55: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 56: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	78, // 57: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	79, // 58: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	42, // 59: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	42, // 60: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	14, // 61: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	42, // 62: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	48, // 63: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	48, // 64: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	54, // 65: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	53, // 66: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	8,  // 67: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	55, // 68: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 69: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	55, // 70: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	57, // 71: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	57, // 72: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	57, // 73: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	57, // 74: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	65, // 75: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	27, // 76: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	68, // 77: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	68, // 78: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	68, // 79: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	68, // 80: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 81: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	72, // 82: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	72, // 83: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	76, // 84: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 85: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	74, // 86: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	75, // 87: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	73, // 88: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 89: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 90: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 91: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	77, // 92: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 93: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 94: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 95: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 96: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 97: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 98: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	98, // [98:99] is the sub-list for method output_type
-	97, // [97:98] is the sub-list for method input_type
-	97, // [97:97] is the sub-list for extension type_name
-	97, // [97:97] is the sub-list for extension extendee
-	0,  // [0:97] is the sub-list for field type_name
+	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
+	10,  // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
+	11,  // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
+	0,   // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
+	33,  // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	34,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	37,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	38,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	71,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	39,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	40,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	72,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	73,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	41,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	42,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	24,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
+	25,  // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
+	30,  // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	31,  // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	35,  // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	36,  // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	47,  // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
+	48,  // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
+	49,  // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	51,  // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	52,  // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	53,  // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	68,  // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	69,  // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	45,  // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	46,  // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	22,  // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	23,  // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	26,  // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
+	27,  // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
+	54,  // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	58,  // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	60,  // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	61,  // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	62,  // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	63,  // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	64,  // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	65,  // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	66,  // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	28,  // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	29,  // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	43,  // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	17,  // 47: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	18,  // 48: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	20,  // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	21,  // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	13,  // 51: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
+	14,  // 52: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	15,  // 53: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	44,  // 54: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	44,  // 55: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	19,  // 56: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	32,  // 57: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 58: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	80,  // 59: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	81,  // 60: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	44,  // 61: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	44,  // 62: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	16,  // 63: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	44,  // 64: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	50,  // 65: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	50,  // 66: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	56,  // 67: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	55,  // 68: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	8,   // 69: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	57,  // 70: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 71: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	57,  // 72: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	59,  // 73: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	59,  // 74: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	59,  // 75: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	59,  // 76: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	67,  // 77: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	29,  // 78: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	70,  // 79: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	70,  // 80: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	70,  // 81: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	70,  // 82: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 83: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	74,  // 84: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	74,  // 85: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	78,  // 86: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 87: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	76,  // 88: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	77,  // 89: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	75,  // 90: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 91: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 92: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 93: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	79,  // 94: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 95: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 96: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 97: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 98: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 99: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 100: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	100, // [100:101] is the sub-list for method output_type
+	99,  // [99:100] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -8442,15 +8596,17 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Lease)(nil),
 		(*Envelope_Changed)(nil),
 		(*Envelope_Published)(nil),
+		(*Envelope_ScriptAsk)(nil),
+		(*Envelope_ScriptReply)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[28].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   71,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -12,12 +12,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxAsks is the maximum number of calls of Ask that wait for an answer. People, scripts and
+// maxAsks is the maximum number of calls of Ask, or of AskForScript, that wait for an answer. People, scripts and
 // tests use Ask; nodes do not use it among themselves.
 const maxAsks = 1024
 
-// asks has the calls of Ask that wait for an answer.
+// asks has the calls of Ask, or those of AskForScript, that wait for an answer.
 type asks struct {
+	machine core.Machine // in their IDs
+
 	mu    sync.Mutex
 	next  uint64
 	waits map[core.ReqID]chan core.Message // capacity 1
@@ -25,7 +27,9 @@ type asks struct {
 
 // newAsks starts with a random number, so that a restart does not reuse the IDs of earlier
 // calls.
-func newAsks() *asks { return &asks{next: rand.Uint64(), waits: map[core.ReqID]chan core.Message{}} }
+func newAsks(machine core.Machine) *asks {
+	return &asks{machine: machine, next: rand.Uint64(), waits: map[core.ReqID]chan core.Message{}}
+}
 
 // begin returns the ID of a new call and the channel for its answer. It returns false if too
 // many calls wait.
@@ -36,7 +40,7 @@ func (a *asks) begin() (core.ReqID, <-chan core.Message, bool) {
 		return 0, nil, false
 	}
 	a.next++
-	req := core.NewReqID(core.MaxShards-1, core.MachineOutside, uint32(a.next>>32)%core.MaxSlots, uint32(a.next))
+	req := core.NewReqID(core.MaxShards-1, a.machine, uint32(a.next>>32)%core.MaxSlots, uint32(a.next))
 	c := make(chan core.Message, 1)
 	a.waits[req] = c
 	return req, c, true

@@ -59,7 +59,7 @@ func (r *Runtime) NextPublished(ctx context.Context) *core.Envelope {
 
 // deliverPublished puts an envelope of a member into the inbox.
 func (r *Runtime) deliverPublished(e *core.Envelope, m *core.Published) {
-	if v := r.view.Load(); e.Cluster == 0 || e.Cluster != v.Cluster || e.To != r.self || v.Refuses(e) || v.IsStranger(e) {
+	if !r.isFromMember(e) {
 		return
 	}
 	size := int64(m.Size())

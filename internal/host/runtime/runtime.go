@@ -114,6 +114,7 @@ type Runtime struct {
 	watches   *Watches
 	notices   notices
 	inbox     *inbox
+	scripts   scriptMail
 
 	mu      sync.Mutex // guards the fields below
 	err     error      // the failure that stopped the node
@@ -128,9 +129,9 @@ func New(o Options) (*Runtime, error) {
 	engine := newWatchedEngine(o.Engine)
 	r := &Runtime{
 		self: o.Node.Self, instance: o.Node.Instance, engine: engine, log: o.Log, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
-		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(),
+		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(core.MachineOutside),
 		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
-		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(),
+		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(), scripts: newScriptMail(),
 	}
 	control, err := node.NewControl(o.Node, engine)
 	if err != nil {

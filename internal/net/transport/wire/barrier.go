@@ -48,6 +48,10 @@ func barrierMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 		return asReply(barrierReply(in.BarrierReply))
 	case *dynamov1.Envelope_Published:
 		return asRequest(published(in.Published))
+	case *dynamov1.Envelope_ScriptAsk:
+		return asRequest(scriptAsk(in.ScriptAsk))
+	case *dynamov1.Envelope_ScriptReply:
+		return asReply(scriptReply(in.ScriptReply))
 	}
 	return watchMessage(in)
 }

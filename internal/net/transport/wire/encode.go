@@ -168,6 +168,8 @@ func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
 		encodeBarrier(out, m)
 	case *core.Published:
 		out.Message = &dynamov1.Envelope_Published{Published: encodePublished(m)}
+	case *core.ScriptAsk, *core.ScriptReply:
+		encodeScript(out, m)
 	case *core.Vote:
 		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:

@@ -493,11 +493,11 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier, *core.Published:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier, *core.Published, *core.ScriptAsk:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply:
+		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply:
 		return true
 	}
 	t.Fatalf("is %T a reply?", m)
@@ -603,6 +603,8 @@ func samples(tb testing.TB) []core.Message {
 		},
 		&core.Lease{Topic: 7},
 		&core.Changed{Topic: 7},
+		&core.ScriptAsk{SHA: [20]byte{1, 19: 2}},
+		&core.ScriptReply{Found: true, Source: []byte("return 1"), Age: time.Second},
 	}, guardedSamples()...)
 }
 
