@@ -4,6 +4,7 @@
 // Package lua has the interpreter, and enforces the limits of a run. This package adds the commands and replies of Redis.
 //
 //	engine.go      compiled scripts, their cache and the limits
+//	fetch.go       the search for a script at other nodes
 //	run.go         one run and its errors
 //	redis.go       the table redis
 //	undeclared.go  the keys that are not in KEYS

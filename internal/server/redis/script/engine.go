@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
@@ -29,7 +30,7 @@ const (
 	maxWait = time.Second
 
 	// MaxSourceBytes limits a script, and with it the time and memory to compile it.
-	MaxSourceBytes = 64 << 10
+	MaxSourceBytes = core.MaxScriptBytes
 
 	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 40 times as much.
 	maxScripts     = 1000
@@ -45,10 +46,19 @@ type Engine struct {
 	environment func() *lua.Environment // the first script creates it
 	turns       chan struct{}           // has an element for each script that runs or is compiled; this limits their memory
 
-	mu     sync.Mutex
-	cached map[string]*list.Element // by SHA
-	order  list.List                // of *Script, the least recently used first
-	bytes  int                      // of their sources
+	mu        sync.Mutex
+	cached    map[string]*list.Element // by SHA
+	order     list.List                // of *entry, the least recently used first
+	bytes     int                      // of their sources
+	flushedAt time.Time                // of the latest Flush, or zero; no entry was loaded earlier
+}
+
+// entry is a script in the cache.
+type entry struct {
+	script *Script
+	// loadedAt is when a client has last sent the source. For a fetched script, it is the earliest time at which that may have
+	// happened at the other node. Only its monotonic reading is used.
+	loadedAt time.Time
 }
 
 // NewEngine returns an Engine whose scripts can call the commands.
@@ -66,8 +76,8 @@ type Script struct {
 
 	engine   *Engine
 	code     *lua.Code
-	size     int  // of its source, in bytes
-	readOnly bool // its first line has the flag no-writes
+	source   []byte // for peers that fetch it
+	readOnly bool   // its first line has the flag no-writes
 }
 
 func shaOf(data []byte) string {
@@ -75,12 +85,12 @@ func shaOf(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Known returns the script with a source if the engine has it, or nil. It never waits.
+// Known is Load for a script that the engine has. For other sources it returns nil. It never waits.
 func (e *Engine) Known(source []byte) *Script {
 	if len(source) > MaxSourceBytes {
 		return nil
 	}
-	return e.Find(shaOf(source))
+	return e.reload(shaOf(source))
 }
 
 // Load returns the script with a source, or an error line. Unless the script is known, Load waits for a turn and compiles it.
@@ -89,18 +99,26 @@ func (e *Engine) Load(source []byte) (*Script, string) {
 		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), MaxSourceBytes)
 	}
 	sha := shaOf(source)
-	if s := e.Find(sha); s != nil {
+	if s := e.reload(sha); s != nil {
 		return s, ""
 	}
+	s, line := e.build(sha, source)
+	if s != nil {
+		e.add(s, time.Now())
+	}
+	return s, line
+}
+
+// build waits for a turn and compiles a script. It returns the script, or an error line.
+func (e *Engine) build(sha string, source []byte) (*Script, string) {
 	if !e.takeTurn() {
 		return nil, errBusy
 	}
 	defer e.endTurn()
-	s := &Script{SHA: sha, engine: e, size: len(source)}
+	s := &Script{SHA: sha, engine: e, source: bytes.Clone(source)}
 	if err := s.compile(source); err != nil {
 		return nil, "ERR Error compiling script (new function): " + shorten(err.Error())
 	}
-	e.add(s)
 	return s, ""
 }
 
@@ -108,12 +126,51 @@ func (e *Engine) Load(source []byte) (*Script, string) {
 func (e *Engine) Find(sha string) *Script {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if found := e.use(sha); found != nil {
+		return found.script
+	}
+	return nil
+}
+
+// reload is Find for a client that has sent the source. Peers that were flushed earlier may then fetch the script.
+func (e *Engine) reload(sha string) *Script {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	found := e.use(sha)
+	if found == nil {
+		return nil
+	}
+	found.loadedAt = time.Now()
+	return found.script
+}
+
+// use returns an entry and makes it the most recently used one, or returns nil. The caller holds e.mu.
+func (e *Engine) use(sha string) *entry {
 	element := e.cached[sha]
 	if element == nil {
 		return nil
 	}
 	e.order.MoveToBack(element)
-	return element.Value.(*Script)
+	return element.Value.(*entry)
+}
+
+// answer tells a peer whether the cache has a script.
+func (e *Engine) answer(ask *core.ScriptAsk) *core.ScriptReply {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	element := e.cached[hex.EncodeToString(ask.SHA[:])]
+	if element == nil {
+		return &core.ScriptReply{}
+	}
+	found := element.Value.(*entry)
+	return &core.ScriptReply{Found: true, Source: found.script.source, Age: time.Since(found.loadedAt)}
+}
+
+// isFlushed reports whether Flush was called after a time.
+func (e *Engine) isFlushed(loadedAt time.Time) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return loadedAt.Before(e.flushedAt)
 }
 
 // Flush forgets all scripts.
@@ -123,20 +180,28 @@ func (e *Engine) Flush() {
 	clear(e.cached)
 	e.order.Init()
 	e.bytes = 0
+	e.flushedAt = time.Now()
 }
 
-func (e *Engine) add(s *Script) {
+// add caches a script, unless Flush was called after it was loaded.
+func (e *Engine) add(s *Script, loadedAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.cached[s.SHA] != nil {
+	if loadedAt.Before(e.flushedAt) {
 		return
 	}
-	e.cached[s.SHA] = e.order.PushBack(s)
-	e.bytes += s.size
+	if found := e.use(s.SHA); found != nil { // another goroutine has compiled it meanwhile
+		if loadedAt.After(found.loadedAt) {
+			found.loadedAt = loadedAt
+		}
+		return
+	}
+	e.cached[s.SHA] = e.order.PushBack(&entry{s, loadedAt})
+	e.bytes += len(s.source)
 	for len(e.cached) > maxScripts || e.bytes > maxCachedBytes {
-		oldest := e.order.Remove(e.order.Front()).(*Script)
+		oldest := e.order.Remove(e.order.Front()).(*entry).script
 		delete(e.cached, oldest.SHA)
-		e.bytes -= oldest.size
+		e.bytes -= len(oldest.source)
 	}
 }
 
