@@ -237,7 +237,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
-		Database0: o.Runtime.Node.RedisDatabase0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p),
+		Database0: o.Runtime.Node.RedisDatabase0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,

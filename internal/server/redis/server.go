@@ -35,6 +35,7 @@ type Options struct {
 	Backend     rules.Pipeline
 	Batches     *batch.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
 	Peers       Peers
+	ScriptPeers script.Peers // nil: scripts are not fetched from other nodes
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
@@ -67,6 +68,7 @@ type Server struct {
 	broker    *pubsub.Broker
 	failover  *failover
 	scripts   *script.Engine
+	fetcher   *script.Fetcher
 	needs     needs
 	conns     *frame.Server
 	buffers   buffers
@@ -83,9 +85,9 @@ type Server struct {
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands
 
-	stop       context.CancelFunc // ends watchRights and failover.run, and closes stopped
+	stop       context.CancelFunc // ends watchRights, failover.run and fetcher.Serve, and closes stopped
 	stopped    <-chan struct{}    // ends the pauses of commands that try again
-	background sync.WaitGroup     // watchRights, failover.run, and the goroutines that close connections
+	background sync.WaitGroup     // watchRights, failover.run, fetcher.Serve, and the goroutines that close connections
 }
 
 // New returns a Server.
@@ -96,6 +98,8 @@ func New(o Options) *Server {
 	s.stopped = ctx.Done()
 	s.catalogue = newCatalogue()
 	s.scripts = script.NewEngine(s.catalogue.specs)
+	s.fetcher = script.NewFetcher(s.scripts, o.ScriptPeers)
+	s.background.Go(func() { s.fetcher.Serve(ctx) })
 	s.conns = frame.NewAsyncServer(s.serve)
 	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
 	s.sentinelTable = s.catalogue.newSentinelTable()
