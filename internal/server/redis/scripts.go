@@ -35,9 +35,14 @@ func loadScript(t *session, source []byte) (*script.Script, string) {
 	return t.server.scripts.Load(source)
 }
 
-// findScript returns the script with a SHA, or an error line.
+// findScript returns the script with a SHA, or an error line. It asks the peers for a script that this node lacks.
 func findScript(t *session, sha []byte) (*script.Script, string) {
-	if s := t.server.scripts.Find(strings.ToLower(string(syntax.Shorten(sha)))); s != nil {
+	name := strings.ToLower(string(syntax.Shorten(sha)))
+	if s := t.server.scripts.Find(name); s != nil {
+		return s, ""
+	}
+	t.beforeWait()
+	if s := t.server.fetcher.Fetch(name); s != nil {
 		return s, ""
 	}
 	return nil, "NOSCRIPT No matching script. Please use EVAL."
@@ -76,11 +81,12 @@ func manageScripts(c *call, args [][]byte) {
 		c.fail(line)
 		c.reply = func(_ *call, w *writer) { w.text(s.SHA) }
 	case sub == "exists" && len(args) > 2:
-		known := make([]bool, len(args)-2)
+		shas := make([]string, len(args)-2)
 		for i, sha := range args[2:] {
-			_, line := findScript(c.session, sha)
-			known[i] = line == ""
+			shas[i] = strings.ToLower(string(syntax.Shorten(sha)))
 		}
+		c.session.beforeWait()
+		known := c.session.server.fetcher.Exist(shas)
 		c.reply = func(_ *call, w *writer) {
 			w.array(len(known))
 			for _, yes := range known {
@@ -91,7 +97,8 @@ func manageScripts(c *call, args [][]byte) {
 		c.fail(syntax.WrongArity("script|" + sub))
 	case sub == "flush" && (len(args) == 2 || len(args) == 3 && (syntax.Is(args[2], "sync") || syntax.Is(args[2], "async"))):
 		if c.allows(c.session.server.needs.admin, "") {
-			c.session.server.scripts.Flush()
+			c.session.beforeWait()
+			c.session.server.fetcher.Flush(c.session.ctx)
 		}
 	case sub == "flush":
 		c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
