@@ -92,7 +92,7 @@ func refusalCases() map[string][]string {
 		"EVAL redis.pcall('sunion','a') 1 a; lua sunion a": {noScripts, "SUNION needs_guarded_keys", ""},
 		"EVAL redis.pcall('spop','s') 1 s; lua spop s":     {noScripts, "SPOP needs_guarded_keys", ""},
 		"EVAL redis.pcall('keys','*') 0; lua keys *":       {noScripts, "KEYS in_script"},
-		"EVAL cmsgpack.pack(1) 0":                          {noScripts, "EVAL lua_library"},
+		"EVAL coroutine.wrap(1) 0":                         {noScripts, "EVAL lua_library"},
 		"EVAL redis.setresp(3) 0":                          {noScripts, "EVAL lua_library"},
 
 		"EVAL return 1025" + strings.Repeat(" a", 1025): {noScripts, "EVAL limit"},

@@ -49,7 +49,7 @@ func (r Reason) Info() Info {
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},
 		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + useGuarded},
-		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as cmsgpack or bit" + noHelp},
+		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as loadstring" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
 		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or for a value in database 0 raise --max-value-bytes"},
 		ClusterMode:     {"cluster_mode", "nothing", "the client asks for the nodes of a Redis Cluster; turn its cluster mode off, unless it only tests for that mode"},
