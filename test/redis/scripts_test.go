@@ -44,6 +44,7 @@ func TestGeneratedScripts(t *testing.T) {
 			g.generate(&source, rand.New(rand.NewPCG(seed, 0)), "script", 0)
 			sources = append(sources, source.String())
 		}
+		theirs.do([]string{"SCRIPT", "FLUSH"}) // Redis would keep all
 		got, want := ours.evaluate(first, sources), theirs.evaluate(first, sources)
 		for i, source := range sources {
 			if strings.HasPrefix(want[i].reply, "-") && strings.Contains(want[i].reply, " script: ") {
@@ -120,11 +121,11 @@ func steps(seed uint64, source string) [][]string {
 
 // evaluate runs the scripts of consecutive seeds.
 func (c *connection) evaluate(first uint64, sources []string) (outcomes []outcome) {
-	commands := [][]string{{"SCRIPT", "FLUSH"}} // Redis would keep all
+	var commands [][]string
 	for i, source := range sources {
 		commands = append(commands, steps(first+uint64(i), source)...)
 	}
-	for replies := range slices.Chunk(c.do(commands...)[1:], len(steps(0, ""))) {
+	for replies := range slices.Chunk(c.do(commands...), len(steps(0, ""))) {
 		outcomes = append(outcomes, outcome{printable(replies[2]), strings.Join(replies[3:], "")})
 	}
 	return outcomes

@@ -7,7 +7,7 @@ import (
 
 // What scripts have in Redis 7.2, and lack here.
 const (
-	missingGlobals = "bit cmsgpack coroutine os load loadstring getfenv setfenv collectgarbage gcinfo newproxy _G"
+	missingGlobals = "coroutine os load loadstring getfenv setfenv collectgarbage gcinfo newproxy _G"
 	missingFields  = "setresp set_repl acl_check_cmd REDIS_VERSION REDIS_VERSION_NUM"
 )
 

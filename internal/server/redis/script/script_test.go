@@ -110,6 +110,8 @@ func TestTimeLimit(t *testing.T) {
 		"pcall(string.find, ('x'):rep(999), '.-.-.-.-.-y')",
 		"('x'):rep(2^22):find(('x'):rep(2^21) .. 'y', 1, true)",
 		"table.insert({1}, -2^31, 1)",
+		"local t = {} for i = 1, 2^14 do t[i] = 1 end for i = 1, 2^14 do t[i] = nil end for i = 1, 9 do t = {t, t, t, t} end cmsgpack.pack(t)",
+		many + "bit.bor(unpack(t))",
 		many + "math.max(unpack(t))",
 		many + "s = s .. 2 for i = 1, 7000, 2 do t[i] = s end table.sort(t)",
 		"local e, t = {err = ('\\n'):rep(2^22)}, {} for i = 1, 7000 do t[i] = e end return t",

@@ -1,4 +1,4 @@
-// Package lua is an interpreter of Lua 5.1 with cjson, which computes what Redis 7.2 computes.
+// Package lua is an interpreter of Lua 5.1 with the libraries of Redis, which computes what Redis 7.2 computes.
 //
 // Compile turns a source into instructions for a machine with registers. Environment.Run gives them a new State, and enforces
 // the limits of the run. Programs and libraries are immutable, so all runs share them.

@@ -3,8 +3,10 @@ package lua
 import (
 	"encoding/json"
 	"errors"
+	"math/rand/v2"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -113,4 +115,44 @@ func withLosses(v any) any {
 		}
 	}
 	return v
+}
+
+// FuzzMessagePack expects that unpack_one reads what unpack reads, and that the values survive another round trip.
+func FuzzMessagePack(f *testing.F) {
+	code := mustCompile(f, `local data = ...
+		local function collect(...) return {n = select('#', ...), ...} end
+		local function same(a, b, depth)
+			if type(a) ~= 'table' then return a == b or a ~= a and b ~= b end
+			if depth > 16 then return true end
+			for key, value in pairs(a) do
+				if type(key) ~= 'table' and not same(value, b[key], depth + 1) then return depth == 16 end
+			end
+			return true
+		end
+		local all, offset = collect(pcall(cmsgpack.unpack, data)), 0
+		if not all[1] or all.n > 1000 then return end
+		for i = 2, all.n do
+			local value
+			offset, value = cmsgpack.unpack_one(data, offset)
+			assert(same(all[i], value, 1), 'unpack_one and unpack disagree')
+			assert(same(value, cmsgpack.unpack(cmsgpack.pack(value)), 1), 'a value has changed')
+		end
+		assert(offset == -1 or data == '', 'unpack_one has not reached the end')`)
+	const valid = "\x93\x01\xc0\xa1a\x82\xa1k\xcb\x3f\xb9\x99\x99\x99\x99\x99\x9a\xc3\xdc\x00\x01\xd1\xff\x00\xcf\x01\x02\x03\x04\x05\x06\x07\x08\xca\x3f\x00\x00\x00"
+	for _, data := range []string{"", valid, "\xdd\xff\xff\xff\xff", "\xdf\xff\xff\xff\xff\x01", "\xdb\xff\xff\xff\xff", strings.Repeat("\x91", 20) + "\x01"} {
+		f.Add(data)
+	}
+	random := rand.New(rand.NewPCG(1, 0))
+	for range 500 {
+		data := []byte(valid)
+		for range 1 + random.IntN(3) {
+			data[random.IntN(len(data))] = byte(random.Uint32())
+		}
+		f.Add(string(data[:len(data)-random.IntN(6)]))
+	}
+	f.Fuzz(func(t *testing.T, data string) {
+		if complaint, _ := runWithinLimits(t, code, data); complaint != "" {
+			t.Errorf("%q: %s", data, complaint)
+		}
+	})
 }

@@ -25,6 +25,10 @@ func TestMemoryCountsWhereverItIs(t *testing.T) {
 		"local s = big() .. 'y' local function f() s:gsub('y', f) end f()",
 		"cjson.decode('[' .. ('{},'):rep(2^16) .. '1]')",
 		"for i = 1, 9999 do t[i] = cjson.new() end",
+		"cmsgpack.unpack('\\221\\0\\1\\0\\0' .. ('\\144'):rep(2^16))",
+		"for i = 1, 99 do t[i] = cmsgpack.unpack(cmsgpack.pack(big())) end",
+		"for i = 1, 15 do t = {t, t, t, t} end cmsgpack.pack(t)",
+		"local s = big() for i = 1, 99 do t[i] = s end cmsgpack.pack(t)",
 	} {
 		check(t, small, defineBig+source, "the script allocates more than 1 MiB")
 	}
@@ -35,6 +39,8 @@ func TestMemoryThatDoesNotCount(t *testing.T) {
 		"for i = 1, 99 do t[i] = ('x'):rep(2^16) end",
 		"for i = 1, 99 do t[i] = big():sub(-9) end",
 		"for i = 1, 99 do pcall(table.concat, {big(), {}}) end",
+		"for i = 1, 99 do pcall(cmsgpack.unpack, cmsgpack.pack(big()) .. '\\193') end",
+		"setmetatable(t, {__mode = 'v'}) for i = 1, 20 do t[-i] = {('x'):rep(2^15)} end cmsgpack.unpack(cmsgpack.pack(t))",
 		"for i = 1, 99 do local key = big() t[key] = true t[key] = nil end",
 		"setmetatable(t, {__mode = 'v'}) t.kept = big for i = 1, 99 do t[i] = {big()} end assert(t.kept and not t[1])",
 		"setmetatable(t, {__mode = 'k'}) t[big] = {} for i = 1, 99 do t[{}] = big() end assert(t[big])",

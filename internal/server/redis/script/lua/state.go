@@ -26,12 +26,13 @@ type Host interface {
 // Environment has the global variables that all runs share. It is immutable.
 type Environment struct{ globals *Table }
 
-// NewEnvironment returns an Environment with the libraries base, string, table, math, cjson and struct, and further results of NewLibrary.
-// It has no functions for files, for loading code, for coroutines, for environments or for the collector.
+// NewEnvironment returns an Environment with the libraries base, string, table, math, bit, cjson, cmsgpack and struct, and further
+// results of NewLibrary. It has no functions for files, for loading code, for coroutines, for environments or for the collector.
 func NewEnvironment(libraries Fields) *Environment {
 	fields := Fields{
 		"_VERSION": sharedString("Lua 5.1"),
 		"string":   stringLibrary(), "table": tableLibrary(), "math": mathLibrary(), "cjson": jsonLibrary(), "struct": structLibrary(),
+		"bit": bitLibrary(), "cmsgpack": msgpackLibrary(),
 	}
 	maps.Copy(fields, libraries)
 	return &Environment{NewLibrary("_G", baseFunctions(), fields)}
