@@ -168,7 +168,10 @@ type Config struct {
 	SentinelAddr string
 	// Additional master names that mean the same as mymaster, for programs with a fixed name.
 	SentinelAliases []string
-	RedisDatabase0  int
+	// Guarded database that Redis clients get in place of database 0, so that locks and scripts
+	// work with their default URL, between 1 and 15, or 0 (ordinary keys); they no longer see
+	// the keys of database 0; must be the same on all nodes.
+	RedisDatabase0 int
 	// Whether Redis database 0 accepts NX, XX and scripts: off or local; local is unsafe for
 	// locks, because each datacentre and each side of a network partition has its own winner
 	// (default off).

@@ -10,7 +10,7 @@ func guardedFamilies(r *Reading) []family {
 		gauge("guarded_owners_behind", len(st.Behind), "Live owners that lack copies of guarded keys, or have not compared them since startup."),
 		counter("guarded_rounds_total", c.Rounds, "Rounds for guarded keys that this node has led to a result, including reads. One round serves all waiting requests for a key."),
 		counter("guarded_short_rounds_total", c.Short, "Rounds that have written a guarded key in one round trip instead of two."),
-		counter("guarded_short_rounds_failed_total", c.FellBack, "Attempts at such a round that the other owners refused or did not answer. Two further round trips followed."),
+		counter("guarded_short_rounds_failed_total", c.FellBack, "Writes of guarded keys that tried one round trip, and needed two more because the other owners refused or did not answer."),
 		counter("guarded_conflicts_total", c.Conflicts, "Attempts to agree on a guarded key that failed because another node made a competing attempt."),
 		counter("guarded_forwards_total", c.Forwarded, "Requests for guarded keys that this node has passed to an owner."),
 		counter("guarded_forwards_repeated_total", c.Repeated, "Number of times this node has forwarded a request for a guarded key to another owner, because the previous owner did not answer."),

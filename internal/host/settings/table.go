@@ -130,7 +130,7 @@ func requests() []Setting {
 		setting("SentinelAliases", "sentinel-aliases", []string(nil), nil,
 			"additional master names that mean the same as mymaster, for programs with a fixed name"),
 		setting("RedisDatabase0", "redis-database-0", 0, orZero("ordinary keys", between(1, core.MaxDatabase)),
-			"guarded database that Redis clients get in place of database 0, so that locks and scripts work with their default URL, %s; must be the same on all nodes"),
+			"guarded database that Redis clients get in place of database 0, so that locks and scripts work with their default URL, %s; they no longer see the keys of database 0; must be the same on all nodes"),
 		setting("RedisConditions", "redis-conditions", "off", oneOf("off", "local").orAlias(""),
 			"whether Redis database 0 accepts NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
 		setting("RedisUnordered", "redis-unordered", "", guardedDatabases(),

@@ -532,7 +532,7 @@ func samples(tb testing.TB) []core.Message {
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
 			Delivered: true, Stopped: true, DiskHangs: true, AcceptsLoss: true, DiskFull: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill:        core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
-			CacheLimits: "2=1GiB", IP: "10.0.0.1",
+			CacheLimits: "2=1GiB", IP: "10.0.0.1", RedisDatabase0: 2,
 			Redis: core.RedisOffer{Addr: "db.example:6379", Readiness: core.ReadinessFull, SentinelUsed: true, SentinelAddr: "db.example:26379", Claim: 7, Recovering: true},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},

@@ -26,7 +26,7 @@ const (
 )
 
 // UseGuarded is the advice for what only guarded keys can do.
-const UseGuarded = "start the nodes with --redis-database-0 1, or use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded"
+const UseGuarded = "use database 1 (SELECT 1, or redis://host:port/1), or let --redis-database-0 replace database 0 with a guarded one"
 
 // Info describes a reason to operators.
 type Info struct {
@@ -37,18 +37,15 @@ type Info struct {
 
 // Info returns the description of a reason.
 func (r Reason) Info() Info {
-	const (
-		noHelp     = "; no database or setting helps"
-		useGuarded = "set --redis-database-0 1, or use database 1 (redis://host:port/1)"
-	)
+	const noHelp = "; no database or setting helps"
 	return [reasons]Info{
-		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; " + useGuarded},
-		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; " + useGuarded + ", or --redis-conditions local if it is not a lock"},
-		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15, or set --redis-database-0 to one of these"},
+		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; " + UseGuarded},
+		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; " + UseGuarded + "; without locks, --redis-conditions local helps too"},
+		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15, or let --redis-database-0 replace database 0 with one of these"},
 		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},
-		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + useGuarded},
+		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + UseGuarded},
 		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as loadstring" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
 		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or for a value in database 0 raise --max-value-bytes"},
