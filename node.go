@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -28,7 +28,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -198,24 +197,7 @@ func (n *Node) Status() Status {
 	if err != nil {
 		return Status{Node: string(n.id), WaitsFor: err.Error(), Layout: Layout{Replicas: n.cfg.N}, UnderReplicated: true}
 	}
-	out := statusOf(st)
-	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
-	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
-	out.NotJoined = cmp.Or(out.NotJoined, n.service.SeedFault())
-	out.SetAside = slices.Clone(n.service.SetAside())
-	for _, c := range n.service.ClientCertificates() {
-		out.ClientCertificates = append(out.ClientCertificates, ClientCertificate(c))
-	}
-	for _, r := range n.service.RedisRefusals() {
-		out.RedisRefusals = append(out.RedisRefusals, RedisRefusal(r))
-	}
-	for _, w := range n.service.RedisOrderWaits() {
-		out.RedisOrderWaits = append(out.RedisOrderWaits, RedisOrderWait(w))
-	}
-	for _, s := range n.service.SentinelSwitches() {
-		out.SentinelSwitches = append(out.SentinelSwitches, SentinelSwitch(s))
-	}
-	return out
+	return statusOf(n.service.Describe(&st, time.Local), &st)
 }
 
 // Metrics returns a collector of the node's metrics for a registry of your program.

@@ -314,11 +314,10 @@ type AntiEntropy struct {
 	Repaired uint64 // keys that were repaired since the start, on this node or a peer
 }
 
-func statusOf(st core.ClusterStatus) Status {
-	s := nodestatus.Of(st, time.Local)
+// statusOf converts a status to the public types. st is what it was made from, and has the figures that the JSON rounds or lacks.
+func statusOf(s nodestatus.Status, st *core.ClusterStatus) Status {
 	out := Status{
 		Node: s.Node, Cluster: s.Cluster, Serving: s.Serving, WaitsFor: s.WaitsFor,
-		Members: make([]Member, len(s.Members)),
 		Layout: Layout{
 			Version: s.Layout.Version, Partitions: s.Layout.Partitions, Replicas: s.Layout.Replicas, R: s.Layout.R, W: s.Layout.W,
 			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
@@ -341,7 +340,15 @@ func statusOf(st core.ClusterStatus) Status {
 			Throttled: s.Background.Throttled, Slots: s.Background.Slots, Held: s.Background.Held, Wanted: s.Background.Wanted,
 			BytesPerSecond: s.Background.BytesPerSecond, P99: st.Background.P99,
 		},
-		Room: Room(s.Room),
+		Room: Room(s.Room), TLS: TLSStatus(s.TLS), UsersFault: s.UsersFault, SetAside: s.SetAside,
+		Availability:         availabilityOf(s.Availability),
+		Members:              convertEach(s.Members, memberOf),
+		Caches:               convertEach(st.Caches, cacheOf),
+		DifferentCacheLimits: s.DifferentCacheLimits, DifferentRedisDatabase0: s.DifferentRedisDatabase0,
+		ClientCertificates: convertEach(s.ClientCertificates, func(c nodestatus.ClientCertificate) ClientCertificate { return ClientCertificate(c) }),
+		RedisRefusals:      convertEach(s.RedisRefusals, func(r nodestatus.RedisRefusal) RedisRefusal { return RedisRefusal(r) }),
+		RedisOrderWaits:    convertEach(s.RedisOrderWaits, func(w nodestatus.RedisOrderWait) RedisOrderWait { return RedisOrderWait(w) }),
+		SentinelSwitches:   convertEach(s.SentinelSwitches, func(w nodestatus.SentinelSwitch) SentinelSwitch { return SentinelSwitch(w) }),
 	}
 	if l := st.Layouts.Newest(); l != nil {
 		out.Layout.Owners = l.OwnerCount()
@@ -349,25 +356,32 @@ func statusOf(st core.ClusterStatus) Status {
 	if g := s.Guarded; g != nil {
 		out.Guarded = GuardedStatus{Lost: g.Lost, Changing: g.Changing, Copying: g.Copying, Lacking: g.Lacking, Behind: g.Behind}
 	}
-	for i, m := range s.Members {
-		out.Members[i] = Member{
-			ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
-			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs, KeepsTables: m.KeepsTables, NeedsSalvage: m.NeedsSalvage,
-			DiskFull: m.DiskFull,
-		}
-	}
-	out.DifferentCacheLimits = s.DifferentCacheLimits
-	out.DifferentRedisDatabase0 = s.DifferentRedisDatabase0
-	for _, c := range st.Caches {
-		out.Caches = append(out.Caches, CacheStatus{
-			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,
-			Tombstones: c.Tombstones, Evictions: c.Evictions, DelayedWrites: c.Delayed, WriteDelay: c.Delay,
-		})
-	}
 	for _, p := range s.Hints.Pending {
 		out.Hints.Pending[p.Target] = p.Keys
 	}
 	return out
+}
+
+func convertEach[From, To any](all []From, convert func(From) To) (out []To) {
+	for _, one := range all {
+		out = append(out, convert(one))
+	}
+	return out
+}
+
+func memberOf(m nodestatus.Member) Member {
+	return Member{
+		ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
+		Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs, KeepsTables: m.KeepsTables, NeedsSalvage: m.NeedsSalvage,
+		DiskFull: m.DiskFull,
+	}
+}
+
+func cacheOf(c core.CacheStatus) CacheStatus {
+	return CacheStatus{
+		Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,
+		Tombstones: c.Tombstones, Evictions: c.Evictions, DelayedWrites: c.Delayed, WriteDelay: c.Delay,
+	}
 }
 
 func refillOf(r *nodestatus.Refill) Refill {

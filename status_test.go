@@ -4,14 +4,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
+
+func publicStatus(st core.ClusterStatus) Status {
+	return statusOf(operator.StatusOf(&st, nodestatus.Policy{}, time.Local), &st)
+}
 
 func TestStatusShowsBreakers(t *testing.T) {
 	st := core.ClusterStatus{Self: "n1", Members: []core.MemberStatus{
 		{Member: core.Member{ID: "n1"}}, {Member: core.Member{ID: "n2"}, Circuit: core.Circuit{State: core.CircuitOpen}},
 	}}
-	if got := statusOf(st).Members; got[0].Breaker != "" || got[1].Breaker != "open" {
+	if got := publicStatus(st).Members; got[0].Breaker != "" || got[1].Breaker != "open" {
 		t.Errorf("members %+v", got)
 	}
 }
@@ -21,7 +27,7 @@ func TestStatusShowsBackgroundWork(t *testing.T) {
 		Limited: true, Slots: 2, MaxSlots: 10, Held: 1, Wanted: 3, BytesPerSecond: 4, P99: time.Second,
 	}}
 	want := Background{Throttled: true, Slots: 2, Held: 1, Wanted: 3, BytesPerSecond: 4, P99: time.Second}
-	if got := statusOf(st).Background; got != want {
+	if got := publicStatus(st).Background; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -29,28 +35,28 @@ func TestStatusShowsBackgroundWork(t *testing.T) {
 func TestStatusShowsTheRoom(t *testing.T) {
 	st := core.ClusterStatus{Space: core.SpaceStatus{Measured: true, State: core.SpaceLow, Left: 1, Total: 2, Low: 3, Full: 4}}
 	want := Room{State: "low", Free: 1, Total: 2, LowAt: 3, FullAt: 4}
-	if got := statusOf(st).Room; got != want {
+	if got := publicStatus(st).Room; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := statusOf(core.ClusterStatus{}).Room; got != (Room{}) {
+	if got := publicStatus(core.ClusterStatus{}).Room; got != (Room{}) {
 		t.Errorf("got %+v where nobody measures", got)
 	}
 }
 
 func TestStatusShowsOverdueKeys(t *testing.T) {
 	st := core.ClusterStatus{Removal: core.Removal{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForUpgrade}}
-	if got := statusOf(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "upgrade" {
+	if got := publicStatus(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "upgrade" {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestStatusShowsRemoval(t *testing.T) {
 	st := core.ClusterStatus{Removal: core.Removal{Keys: 1, ClockEntries: 2, Waiting: 3}}
-	if got, want := statusOf(st).Forgetting, (Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}); got != want {
+	if got, want := publicStatus(st).Forgetting, (Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	st.Removal.Blocker, st.Removal.BlockedSince = "n2", 90*time.Second
-	if got := statusOf(st).Forgetting; got.BlockedBy != "n2" || got.BlockedSince.Unix() != 90 {
+	if got := publicStatus(st).Forgetting; got.BlockedBy != "n2" || got.BlockedSince.Unix() != 90 {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -59,7 +65,7 @@ func TestStatusShowsRefills(t *testing.T) {
 	fill := core.Fill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, Rate: 10, Incomplete: 1}
 	st := core.ClusterStatus{Members: []core.MemberStatus{{Member: core.Member{ID: "n1"}}, {Member: core.Member{ID: "n2", Fill: fill}}}}
 	want := Refill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, BytesPerSecond: 10, TimeLeft: 3 * time.Second}
-	if got := statusOf(st).Members; got[0].Refill != (Refill{}) || got[1].Refill != want || got[1].Incomplete != 1 {
+	if got := publicStatus(st).Members; got[0].Refill != (Refill{}) || got[1].Refill != want || got[1].Incomplete != 1 {
 		t.Errorf("the members are %+v", got)
 	}
 	if got := progressOf(&st).WaitsFor; len(got) != 1 || got[0] != (LayoutWait{"n2", "it is refilling its disk: 2 of 8 partitions left, about 20 B or 3s at 10 B/s"}) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
 const (
@@ -14,15 +13,6 @@ const (
 	// expiryRepeat is the pause after warnings about them.
 	expiryRepeat = 24 * time.Hour
 )
-
-// ClientCertificates returns the certificates that expire first among those that clients of this node use.
-func (s *Service) ClientCertificates() []nodestatus.ClientCertificate {
-	p := s.parts.Load()
-	if p == nil {
-		return nil
-	}
-	return p.Mux.Certificates().FirstToExpire()
-}
 
 // watchExpiry logs once a day which certificates expire soon, until ctx ends.
 func (s *Service) watchExpiry(ctx context.Context, clients *certs.Clients) {

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
-	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/osutil/openfiles"
@@ -42,36 +41,12 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		LogDropped:  s.logDropped(),
 		TLS:         s.TLS(),
 
-		UsersUnusable:      s.UsersFault() != "",
-		ClientCertificates: s.ClientCertificates(),
+		UsersUnusable:      s.users.Fault() != "",
+		ClientCertificates: p.Mux.Certificates().FirstToExpire(),
 		RedisRefusals:      p.redis.Refusals(),
 		Channels:           p.redis.ChannelStats(),
 		SentinelSwitches:   p.redis.SentinelSwitchCount(),
 	}, true
-}
-
-// RedisRefusals returns the counts of the commands of Redis that the node has refused as unsupported.
-func (s *Service) RedisRefusals() []nodestatus.RedisRefusal {
-	if p := s.parts.Load(); p != nil {
-		return p.redis.Refusals()
-	}
-	return nil
-}
-
-// RedisOrderWaits returns the databases of Redis in which most commands have recently waited for the order of their connection.
-func (s *Service) RedisOrderWaits() []nodestatus.RedisOrderWait {
-	if p := s.parts.Load(); p != nil {
-		return p.redis.OrderWaits()
-	}
-	return nil
-}
-
-// SentinelSwitches returns the latest moves of master names.
-func (s *Service) SentinelSwitches() []nodestatus.SentinelSwitch {
-	if p := s.parts.Load(); p != nil {
-		return p.redis.SentinelSwitches()
-	}
-	return nil
 }
 
 // logDropped returns the number of lines that the log handler has dropped, if the handler has a

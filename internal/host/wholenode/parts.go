@@ -244,13 +244,13 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, SetAside: s.SetAside, Watches: p.watches, Uncounted: p.Runtime,
+		TLS: s.TLS, SeedFault: s.SeedFault, Watches: p.watches, Uncounted: p.Runtime,
 		Compressed: p.Runtime.Compressed,
 		Others:     s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
-		RedisRefusals: p.redis.Refusals, RedisOrderWaits: p.redis.OrderWaits, SentinelSwitches: p.redis.SentinelSwitches,
+		Describe: func(st *core.ClusterStatus) nodestatus.Status { return s.describe(p, st, time.UTC) },
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

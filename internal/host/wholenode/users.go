@@ -2,9 +2,6 @@ package wholenode
 
 import "crypto/tls"
 
-// UsersFault returns why the file of users cannot be used, or nothing. The node must have started.
-func (s *Service) UsersFault() string { return s.users.Fault() }
-
 // forUsers returns the TLS configuration of the server. If there are users, a client needs no certificate, because it can
 // have a secret.
 func (s *Service) forUsers(c *tls.Config) *tls.Config {

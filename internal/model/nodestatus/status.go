@@ -260,8 +260,7 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice, TLS, UsersFault, SetAside, ClientCertificates and the fields about Redis, which need
-// more than st. Its times are in the location at.
+// Of returns the parts of a node's status that need only st; wholenode.Service.Describe adds the others. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),

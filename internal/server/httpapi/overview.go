@@ -102,6 +102,6 @@ func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQ
 
 // ownReport returns the report of this node, with so much of its latest history.
 func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *overview.Report {
-	st, now := s.statusOf(cluster), time.Now()
+	st, now := s.Describe(cluster), time.Now()
 	return overview.Own(&st, s.Console.Release, s.Console.Keys(), s.Console.History.Since(now.Add(-last)), now)
 }

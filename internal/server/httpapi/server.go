@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -70,20 +71,12 @@ type Options struct {
 	Peers *nodehttp.Client
 	// Change changes the cluster.
 	Change Changer
+	// Describe returns the whole status for a result of Backend.Status. If it is nil, the status has only what follows from that result.
+	Describe func(*core.ClusterStatus) nodestatus.Status
 	// TLS returns the state of the node's certificate. It may be nil.
 	TLS func() nodestatus.TLS
-	// RedisRefusals returns the counts of the refused commands of Redis. It may be nil.
-	RedisRefusals func() []nodestatus.RedisRefusal
-	// RedisOrderWaits returns the databases of Redis whose commands mostly wait for their connection. It may be nil.
-	RedisOrderWaits func() []nodestatus.RedisOrderWait
-	// SentinelSwitches returns the latest moves of master names. It may be nil.
-	SentinelSwitches func() []nodestatus.SentinelSwitch
-	// ClientCertificates returns the certificates of clients that expire first. It may be nil.
-	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
 	SeedFault func() string
-	// SetAside returns the folders with data that the node has set aside. It may be nil.
-	SetAside func() []string
 	// Others has handlers for further paths, which must match exactly. One of PeerPaths that ends with a slash is the
 	// beginning of others.
 	Others map[string]http.Handler
@@ -128,23 +121,11 @@ type Server struct {
 
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
-	if o.RedisRefusals == nil {
-		o.RedisRefusals = func() []nodestatus.RedisRefusal { return nil }
-	}
-	if o.SentinelSwitches == nil {
-		o.SentinelSwitches = func() []nodestatus.SentinelSwitch { return nil }
-	}
-	if o.RedisOrderWaits == nil {
-		o.RedisOrderWaits = func() []nodestatus.RedisOrderWait { return nil }
-	}
-	if o.ClientCertificates == nil {
-		o.ClientCertificates = func() []nodestatus.ClientCertificate { return nil }
+	if o.Describe == nil {
+		o.Describe = func(st *core.ClusterStatus) nodestatus.Status { return operator.StatusOf(st, o.Policy, time.UTC) }
 	}
 	if o.TLS == nil {
 		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }
-	}
-	if o.SetAside == nil {
-		o.SetAside = func() []string { return nil }
 	}
 	if o.SeedFault == nil {
 		o.SeedFault = func() string { return "" }

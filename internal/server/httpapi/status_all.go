@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -22,10 +21,10 @@ type peerStatus struct {
 
 // statusForPeer answers another node that collects the status of all members.
 func (s *Server) statusForPeer(w http.ResponseWriter, _ *http.Request) {
-	st := nodestatus.Of(s.Backend.Status(), time.UTC)
+	st := s.Describe(new(s.Backend.Status()))
 	s.writeJSON(w, http.StatusOK, peerStatus{
-		Node: st.Node, Forgetting: st.Forgetting, ClientCertificates: s.ClientCertificates(),
-		RedisRefusals: s.RedisRefusals(), RedisOrderWaits: s.RedisOrderWaits(),
+		Node: st.Node, Forgetting: st.Forgetting, ClientCertificates: st.ClientCertificates,
+		RedisRefusals: st.RedisRefusals, RedisOrderWaits: st.RedisOrderWaits,
 	})
 }
 

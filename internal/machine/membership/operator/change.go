@@ -53,6 +53,14 @@ func Advice(st *core.ClusterStatus) nodestatus.Advice {
 	})
 }
 
+// StatusOf returns all parts of a node's status that follow from st and its policy. The times are in the location at.
+func StatusOf(st *core.ClusterStatus, policy nodestatus.Policy, at *time.Location) nodestatus.Status {
+	out := nodestatus.Of(*st, at)
+	out.Availability = nodestatus.AvailabilityOf(st, policy)
+	out.Advice = Advice(st)
+	return out
+}
+
 // Preview returns the layout that follows on an operator's change, without changing anything.
 // next is nil if the layout stays. The notes and the refusal are those of Apply.
 func Preview(st *core.ClusterStatus, wall time.Duration, c *core.Change) (next *ring.Layout, notes []string, refusal string) {
