@@ -65,6 +65,16 @@ interfaces: ## run all operations on keys through all interfaces, and print thei
 .PHONY: lint
 lint: ## run the linters of .golangci.yml, which also check the formatting; the first run builds them for minutes
 	@$(RARE_GC) $(LINT) run ./...
+	@$(MAKE) --no-print-directory deadcode
+
+# Only Windows calls RetryOpen, and only the module bench/peers uses shop.go. Users call the public packages.
+USED_ELSEWHERE := RetryOpen|busyOnOpen|ops/bench/shop.go
+SUITE_TAGS := $(shell sed -n 's/.*build-tags: \[\(.*\)\].*/\1/p' .golangci.yml | tr -d ' ')
+
+.PHONY: deadcode
+deadcode: ## the part of lint that finds functions which no program and no test can reach
+	@found=$$($(RARE_GC) $(GO) tool -modfile=$(ROOT)/tools/go.mod deadcode -test -tags untested_go_version,$(SUITE_TAGS) -filter '/dynamo/(internal|cmd|test)/' ./...) && \
+		! echo "$$found" | grep -vE '^$$|$(USED_ELSEWHERE)'
 
 # The folders of the other modules with Go code.
 MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools'))
