@@ -52,7 +52,8 @@ func TestLinks(t *testing.T) {
 		}
 	}
 	for _, p := range all {
-		if !reached[p.path] {
+		// The old name of a page stays only for the links of earlier releases.
+		if !reached[p.path] && !anchors[p.path]["moved"] {
 			t.Errorf("no link leads from the README to %s", p.path)
 		}
 	}

@@ -2,5 +2,6 @@
 // stores, and writes the keys that are missing or, on request, different. Sending a block twice is harmless.
 //
 // Neighbouring keys without a record are written together, as a slice (slice.go). All others, and those of a slice that has
-// failed, are written one by one.
+// failed, are written one by one. So are all keys during a layout change, with datacentres that have their own copies, and while
+// client requests are slow.
 package restore
