@@ -129,6 +129,8 @@ func (w *writer) reply(r onekey.Reply) {
 		return
 	case onekey.KindDouble, onekey.KindBigNumber, onekey.KindVerbatim:
 		w.scriptText(r)
+	case onekey.KindDiscarded:
+		panic("redis: a discarded run has ended its call")
 	}
 	for _, item := range r.Items {
 		w.reply(item)
