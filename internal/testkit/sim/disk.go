@@ -173,6 +173,19 @@ func (d *Disk) durable() table {
 	return data
 }
 
+// durableValue returns the synced value of a key, or nil. It also works while the machine is down.
+func (d *Disk) durableValue(key []byte) []byte {
+	for i := range d.log {
+		if at := slices.IndexFunc(d.log[i].undo, func(w core.Write) bool { return bytes.Equal(w.Key, key) }); at >= 0 {
+			return d.log[i].undo[at].Value
+		}
+	}
+	if i, ok := d.data.find(key); ok {
+		return d.data[i].value
+	}
+	return nil
+}
+
 // replace replaces the data of a disk whose process has ended. The numbers of batches continue.
 func (d *Disk) replace(data table) {
 	d.data, d.log, d.synced = slices.Clone(data), nil, d.number

@@ -15,6 +15,8 @@
 // replaced by old copies; excuses.go says what the checkers accept then. Operators replace disks
 // whenever the cluster lets a node stop (swap.go).
 //
+// In some runs the proposals for guarded keys trigger brief faults (disrupt.go).
+//
 // Some clusters have two datacentres with their own copies, and a long link between them (datacentre.go). One of them may
 // be lost whole (lost_datacentre.go).
 //

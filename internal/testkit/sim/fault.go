@@ -75,6 +75,8 @@ const (
 	Limit
 	// Shutdown stops a node in order: it first answers its clients and its peers.
 	Shutdown
+	// Disrupt lets proposals for guarded keys trigger brief faults of links, disks and processes.
+	Disrupt
 
 	faultKinds
 )
@@ -86,7 +88,7 @@ func (k FaultKind) String() string {
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
 		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap", Damage: "damage",
-		Upgrade: "upgrade", Limit: "limit", Shutdown: "shutdown",
+		Upgrade: "upgrade", Limit: "limit", Shutdown: "shutdown", Disrupt: "disrupt",
 	}[k]
 }
 
@@ -130,7 +132,7 @@ type Fault struct {
 	For    time.Duration // duration
 	Kind   FaultKind
 	Nodes  uint32        // the affected nodes, as bits by index
-	Share  float64       // of messages, statuses or disk space
+	Share  float64       // of messages, statuses, disk space or proposals
 	By     time.Duration // amount of the delay or skew, or age of the copy of a disk
 	On     trigger       // event that the fault waits for from At on
 	Count  int           // number of new nodes, or limit of fallbacks

@@ -38,6 +38,7 @@ type GuardedStats struct {
 	ProvenCopies              uint64 // restored disks of whose lost votes a running peer has known
 	Evictions                 uint64 // versions that an owner has tried to evict
 	Delayed                   uint64 // forwarded writes that were slowed down
+	Incidents                 uint64 // that proposals have triggered
 	Redis                     RedisStats
 	Work                      core.GuardedCounters
 }
@@ -46,10 +47,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
-		s.Evictions, s.Delayed)
+		s.Evictions, s.Delayed, s.Incidents)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -86,6 +87,7 @@ type guardedRun struct {
 	stats   *GuardedStats
 	keys    []*guardedKey // in use
 	retired []*guardedKey
+	hot     []*guardedKey // of all disruptions so far
 	clients []*guardedClient
 	lockers []*locker
 	redis   *redisRun
@@ -93,6 +95,9 @@ type guardedRun struct {
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	disks   guardedDisks
+	votes   *voteChecker
+
+	disruptor disruptor
 
 	evictions map[string][]eviction // by store key, the oldest first
 
@@ -151,6 +156,8 @@ type guardedCall struct {
 func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
 	g.evictions = map[string][]eviction{}
+	g.votes = newVoteChecker(w.facts)
+	g.disruptor.w = w
 	for i := range w.plan.Guarded.Clients {
 		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]core.GuardedValue{}})
 	}
@@ -174,6 +181,11 @@ func (g *guardedRun) replaceKeys(isAffected func(core.Key) bool) {
 			k.retiredAt = g.w.now
 			g.retired = append(g.retired, k)
 			g.keys[i] = g.newKey(i)
+		}
+	}
+	for _, k := range g.hot {
+		if k.retiredAt == 0 && isAffected(k.name) {
+			k.retiredAt = g.w.now
 		}
 	}
 	g.redis.replaceKeys() // transactions connect their histories, so all of them end
@@ -318,6 +330,8 @@ func (g *guardedRun) observe(e event) {
 	if e, ok := e.(sent); ok {
 		g.noteSend(e.by, e.envelope)
 		g.noteEviction(e)
+		g.votes.noteSend(e)
+		g.disruptor.noteSend(e)
 	}
 }
 
@@ -336,14 +350,16 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 	}
 }
 
-// noteArrival notes a message that a shard handles.
-func (g *guardedRun) noteArrival(p *process, e *core.Envelope) {
+// deliver gives a message to a shard, and notes it.
+func (g *guardedRun) deliver(p *process, l *loop, now core.Now, e *core.Envelope) {
 	switch m := e.Msg.(type) {
 	case *core.Propose:
 		g.countProposal(e, m, 1)
 	case *core.Accepted:
 		g.noteWitness(p, e)
 	}
+	l.shard.Deliver(now, e, &l.out)
+	g.votes.noteDelivery(p, l, e)
 }
 
 // countProposal counts the messages with a write, to find those that the network has duplicated.
@@ -390,6 +406,7 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 	}
 	g.checkAvailable(p, call, &result)
 	g.checkExpired(call, &result)
+	g.checkDurable(call, &result)
 	w.queue.push(w.now+drawTime(g.rng, 2*w.plan.Latency), func() { g.finish(call, result) })
 }
 

@@ -167,6 +167,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 	}
 	w.report.Stats.Excuses[unnoticedCopy]++
 	g.replaceKeys(func(core.Key) bool { return true })
+	g.votes.excuseAll()
 }
 
 // checkAvailable checks that a request succeeds if all members have worked since shortly before it. It competes with the requests of
@@ -245,6 +246,34 @@ func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
 	}
 }
 
+// checkDurable checks that a result shows no value that a power loss could take from a majority of the owners.
+func (g *guardedRun) checkDurable(call *guardedCall, r *core.Result) {
+	guard := g.disks.latest
+	showsVersion := r.Guarded != nil && r.Guarded.Version != 0
+	sameOwners := guard != nil && !guard.IsChanging() && g.disks.changed < call.began
+	if !showsVersion || !sameOwners || call.key.retiredAt != 0 {
+		return
+	}
+	partition := guard.At(call.key.name.Position())
+	owners, behind := guard.Live[0].Owners(partition), 0
+	for _, d := range owners {
+		if g.lacksVersion(d, call.key, r.Guarded.Version) {
+			behind++
+		}
+	}
+	if len(owners)-behind < guard.Live[0].Majority(partition) {
+		g.w.fail("durable", "%v shows version %d of %v, which %d of its %d owners have not synced", call.node.id, r.Guarded.Version, call.key.key(), behind, len(owners))
+	}
+}
+
+// lacksVersion reports whether an owner's synced record is older than a version, although no fault has destroyed its votes.
+func (g *guardedRun) lacksVersion(owner decision.Disk, k *guardedKey, version uint64) bool {
+	record := g.w.nodes[peerIndex(owner.Node)].disk.durableValue(k.key().Data())
+	_, accepted, _, _ := guarded.Inspect(record)
+	mayBeErased := accepted == 0 // after a later delete
+	return !mayBeErased && uint64(accepted) < version && g.w.crew.hasVotes(owner)
+}
+
 // checkCopies checks that all owners get the same values without a request, and that no status says otherwise in the end.
 func (g *guardedRun) checkCopies() {
 	w := g.w
@@ -306,14 +335,15 @@ func (g *guardedRun) checkEnd() {
 	}
 	g.checkCopies()
 	g.checkCaches()
+	keys := slices.Concat(g.retired, g.keys, g.hot)
 	for _, op := range []core.Op{core.OpGuardedGet, core.OpGuardedWrite} {
-		for _, k := range slices.Concat(g.retired, g.keys) {
+		for _, k := range keys {
 			if !g.mustSucceed(k, op) {
 				return
 			}
 		}
 	}
-	for _, k := range slices.Concat(g.retired, g.keys) {
+	for _, k := range keys {
 		g.judge(k)
 	}
 	g.redis.checkEnd()

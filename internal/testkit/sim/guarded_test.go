@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
@@ -25,6 +26,31 @@ func TestEvictions(t *testing.T) {
 	}
 }
 
+// disruptedPlan returns a plan of two minutes whose guarded keys have so many owners, and whose only faults are disruptions.
+func disruptedPlan(seed uint64, owners int) *sim.Plan {
+	for candidate := seed << 16; ; candidate++ {
+		p := sim.NewPlan(candidate, 2*time.Minute).WithGuarded()
+		if p.Guarded.Alone && p.N == owners && p.Initial >= owners && !p.NoWarmup && p.Datacentres == nil {
+			p.Faults, p.Bursts, p.Guarded.Resizes = nil, nil, nil // in so short a run, the owners would change all the time
+			return p.WithDisruptions()
+		}
+	}
+}
+
+// TestDisruptions runs clusters whose proposals trigger faults.
+func TestDisruptions(t *testing.T) {
+	t.Parallel()
+	var total sim.Stats
+	for seed := range long.Or[uint64](10, 2) {
+		r := sim.Run(disruptedPlan(seed, 3), nil)
+		check(t, r)
+		total.Add(&r.Stats)
+	}
+	if s := &total.Guarded; min(s.Incidents, s.Work.Short, s.Work.FellBack) == 0 {
+		t.Errorf("too little has happened: %v", s)
+	}
+}
+
 // checkGuardedCoverage fails if some kind of event has not happened.
 func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 	t.Helper()
@@ -33,7 +59,7 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"refusals": s.Refused, "short rounds": s.Work.Short, "short rounds that fell back": s.Work.FellBack,
 		"conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
-		"evictions": s.Evictions, "delayed writes": s.Delayed,
+		"evictions": s.Evictions, "delayed writes": s.Delayed, "incidents": s.Incidents,
 		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,
 		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
 		"large transactions": s.Redis.Large, "interrupted attempts": s.Redis.Interrupted, "discarded runs": s.Redis.Discarded, "transactions that had to succeed": s.Redis.Contended,

@@ -96,6 +96,11 @@ func (w *injector) applyFault(i int, f *Fault) (affected bool) {
 	switch f.Kind {
 	case Loss, Duplicate, Reorder, Cut:
 		return true
+	case Disrupt:
+		if withGuarded {
+			w.guarded.beginDisruption(i)
+		}
+		return true
 	case Leave, Remove, Cancel, Divide:
 		return w.crew.startOperator(i, f)
 	case Limit:
@@ -215,7 +220,7 @@ func (w *injector) healFault(i int) {
 	}
 	for p := range w.membersIn(f.Nodes) {
 		switch f.Kind {
-		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Upgrade, Shutdown:
+		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Upgrade, Shutdown, Disrupt:
 			if !p.up && p.downBy == i && !w.isAway(p) {
 				w.restart(p)
 			}

@@ -58,6 +58,7 @@ type loop struct {
 	copying         bool          // it has reported partitions that it must copy for a layout change
 	cancelledRounds uint64        // of removal, in the latest report
 	slotWaits       uint64        // in the latest report
+	shortRounds     uint64        // that the shard has decided
 }
 
 // pendingBatch is a batch that is not yet durable, with the messages and replies that wait for
@@ -158,10 +159,11 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 			l.machine.Submit(now, in, out)
 		}
 	case *core.Envelope:
-		if withGuarded && w.guarded != nil {
-			w.guarded.noteArrival(p, in)
+		if withGuarded && w.guarded != nil && l.shard != nil {
+			w.guarded.deliver(p, l, now, in)
+		} else {
+			l.machine.Deliver(now, in, out)
 		}
-		l.machine.Deliver(now, in, out)
 	case sendFailed:
 		l.machine.SendFailed(now, in.Envelope, out)
 	case batchDurable:
@@ -315,6 +317,9 @@ func (w *world) releaseBatches(p *process, l *loop, n uint64) {
 // sendAll sends messages to peers, and replies to clients.
 func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []core.Reply) {
 	for i := range sends {
+		if withGuarded && w.guarded != nil {
+			w.guarded.votes.noteDeparture(p, &sends[i])
+		}
 		w.send(p, l, &sends[i])
 		if withPlans {
 			w.faults.triggerByForward(&sends[i])
@@ -345,6 +350,9 @@ func (w *world) fsyncTime(p *process) time.Duration {
 	}
 	if p.slowDisk > 0 {
 		d += drawTime(w.rng, p.slowDisk)
+	}
+	if withGuarded && w.guarded != nil {
+		d += w.guarded.disruptor.syncDelay(p)
 	}
 	if d > harmlessDelay {
 		w.emit(syncDelayed{p, d})

@@ -159,7 +159,7 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 		w.failSend(p, e, n.transit())
 		return
 	}
-	transit, lost := w.drawTransit(p.index, to, e.Msg)
+	transit, lost := w.drawTransit(p.index, to, e)
 	if lost {
 		n.stats.Lost++
 		w.trace.lost(w.now, e)
@@ -184,14 +184,21 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 }
 
 // drawTransit draws how long a message travels on a link that is not cut, or that it is lost.
-func (w *world) drawTransit(from, to int, m core.Message) (d time.Duration, lost bool) {
+func (w *world) drawTransit(from, to int, e *core.Envelope) (d time.Duration, lost bool) {
 	if w.net.rng.Float64() < w.net.loss {
 		return 0, true
 	}
 	if d, lost = w.transitTo(from, to); lost {
 		return 0, true
 	}
-	bulk, ok := w.bulkDelay(from, to, m)
+	if withGuarded && w.guarded != nil {
+		delay, dropped := w.guarded.disruptor.disturb(from, to, e)
+		if dropped {
+			return 0, true
+		}
+		d += delay
+	}
+	bulk, ok := w.bulkDelay(from, to, e.Msg)
 	if bulk > w.plan.Latency { // it may delay the requests of clients
 		w.lastDisturbance = max(w.lastDisturbance, w.now+bulk)
 	}

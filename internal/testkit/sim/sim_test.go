@@ -35,6 +35,7 @@ var (
 	dividedFlag      = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
 	cachesFlag       = flag.Bool("sim.caches", false, "whether all clusters of TestSeed and TestHours have guarded keys, and evict some")
+	disruptionsFlag  = flag.Bool("sim.disruptions", false, "whether all clusters of TestSeed and TestHours have guarded keys, and disrupt their rounds if they have no other keys")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	absenteesFlag    = flag.Bool("sim.absentees", false, "whether new disks join through outdated members in all clusters of TestSeed and TestHours that allow it")
@@ -113,7 +114,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*restoresFlag, 0.15, plan.WithRestores},
 		{sim.RowsInScenarios, 0.15, plan.WithRows},
 		{*damageFlag, 0, plan.WithDamage},
-		{*guardedFlag || *cachesFlag, 0.15, plan.WithGuarded},
+		{*guardedFlag || *cachesFlag || *disruptionsFlag, 0.15, plan.WithGuarded},
 		{*applicationsFlag, 0.5, plan.WithApplications},
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
@@ -121,6 +122,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*shutdownsFlag, 0.5, plan.WithShutdowns},
 		{*oldPairsFlag, 0.3, plan.WithOldPairs},
 		{*cachesFlag, 0.5, plan.WithCaches},
+		{*disruptionsFlag, 0.7, plan.WithDisruptions},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()
@@ -173,7 +175,7 @@ func TestHours(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("\n%v  %-12s %v, %.1f cluster-hours a second on %d cores", &total, "real time", took.Round(time.Millisecond), total.Hours()/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("the plans leave out:%s", sim.Exclusions)
-	if hours >= enoughHours && *guardedFlag {
+	if hours >= enoughHours && (*guardedFlag || *disruptionsFlag) {
 		checkGuardedCoverage(t, &total.Guarded)
 	} else if hours >= enoughHours && !*smallDisksFlag {
 		checkCoverage(t, &total)
@@ -364,7 +366,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		must[outcome] = s.Results[outcome]
 	}
 	for k, n := range s.Faults {
-		if sim.FaultKind(k) == sim.Lose && s.Hours() < rareHours {
+		if kind := sim.FaultKind(k); (kind == sim.Lose || kind == sim.Disrupt) && s.Hours() < rareHours {
 			continue
 		}
 		must["faults of the kind "+sim.FaultKind(k).String()] = n

@@ -99,7 +99,7 @@ func (t *trouble) isCut(from, to *process) bool {
 // hinders reports whether a fault keeps a running node from doing its part of a request.
 func (f *Fault) hinders(p *process) bool {
 	switch f.Kind {
-	case Stall, Pause, Misjudge, Full:
+	case Stall, Pause, Misjudge, Full, Disrupt:
 		return p.isIn(f.Nodes)
 	case Skew:
 		return p.isIn(f.Nodes) && f.By.Abs() > core.MaxClockError/2
