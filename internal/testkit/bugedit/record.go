@@ -25,7 +25,7 @@ type Record struct {
 	Edits   []Edit
 }
 
-// Search says how the simulator must find a bug in random runs of one hour each.
+// Search says how the simulator must find a bug in random runs. Most kinds of plans last one hour.
 type Search struct {
 	Plans    string // the kind of plans, as TestSeededBugs names them; empty: the usual ones
 	Seeds    uint64 // each checker must find the bug with a seed below this number

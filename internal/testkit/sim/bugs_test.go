@@ -21,6 +21,8 @@ func TestSeededBugs(t *testing.T) {
 		"absentees":    (*sim.Plan).WithAbsentees,
 		"caches":       withCaches,
 		"damage":       func(p *sim.Plan) *sim.Plan { return p.WithDamage().WithGuarded() },
+		"disruptions":  func(p *sim.Plan) *sim.Plan { return disruptedPlan(p.Seed, 3) },
+		"five-owners":  func(p *sim.Plan) *sim.Plan { return disruptedPlan(p.Seed, 5) },
 		"guarded":      (*sim.Plan).WithGuarded,
 		"restores":     (*sim.Plan).WithRestores,
 		"rows":         (*sim.Plan).WithRows,
@@ -68,5 +70,5 @@ func mustBeFound(t *testing.T, name bug.Bug, s *bugedit.Search, change func(*sim
 			return
 		}
 	}
-	t.Errorf("the bug %v was not found by %s within %d cluster-hours", name, strings.Join(missing, ", "), s.Seeds)
+	t.Errorf("the bug %v was not found by %s within %d seeds", name, strings.Join(missing, ", "), s.Seeds)
 }

@@ -361,24 +361,28 @@
 
 - name: short-promise-ignored
   mistake: The proposer of a short round votes for lower ballots of other nodes.
+  search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
     - in: machine/guarded.Machine.promisedInMemory
       start: return 0
 
 - name: short-promise-ends
   mistake: The proposer of a short round forgets its promise when no request waits any more.
+  search: {plans: disruptions, seeds: 60, checkers: [promise]}
   edits:
     - in: machine/guarded.rounds.keepOwnPromise
       start: return
 
 - name: short-no-ceiling
   mistake: A restarted owner ignores its ceiling.
+  search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
     - in: machine/guarded.records.tenure
       skip: t.forgotten =
 
 - name: short-volatile-ceiling
   mistake: A short round begins before its ceiling is durable.
+  search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
     - in: machine/guarded.rounds.isBelowCeiling
       after: isDurable :=
@@ -386,18 +390,21 @@
 
 - name: short-no-base
   mistake: An owner accepts a short round whose proposer has missed its state.
+  search: {plans: disruptions, seeds: 60, checkers: [agreement]}
   edits:
     - in: machine/guarded.Machine.agreesWithShortRound
       skip: if v.accepted >
 
 - name: short-same-ballot
   mistake: An owner accepts a short round with ballots that it has promised already.
+  search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
     - in: machine/guarded.Machine.agreesWithShortRound
       skip: if q.First <=
 
 - name: short-proposer-first
   mistake: The proposer accepts its short round before any other owner.
+  search: {plans: disruptions, seeds: 60, checkers: [agreement, linearizable]}
   edits:
     - in: machine/guarded.rounds.followShort
       after: peer :=
@@ -405,12 +412,14 @@
 
 - name: short-same-range
   mistake: A round that repeats a short one uses the same ballots.
+  search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
     - in: machine/guarded.rounds.fallBack
       start: r.highest, r.short.promised, r.m.promises[r.partition] = 0, 0, r.first-1
 
 - name: short-five-owners
   mistake: Rounds are short although two owners are no majority.
+  search: {plans: five-owners, seeds: 60, checkers: [agreement]}
   edits:
     - in: machine/guarded.rounds.leadsHealthyOwners
       condition: len(owners) != shortOwners
@@ -418,12 +427,14 @@
 
 - name: short-vote-unheard
   mistake: The proposer's vote decides a short round before a peer has heard its number.
+  search: {plans: disruptions, seeds: 60, checkers: [witness]}
   edits:
     - in: machine/guarded.rounds.countsInShortRound
       start: return hasVoted(v)
 
 - name: short-one-age
   mistake: In a short round, a value expires by the proposer's age alone.
+  search: {plans: disruptions, seeds: 60, checkers: [linearizable]}
   edits:
     - in: machine/guarded.Machine.agreesWithShortRound
       before: return q.Expired
@@ -431,18 +442,21 @@
 
 - name: read-own-volatile
   mistake: A read counts the node's own record before it is durable.
+  search: {plans: disruptions, seeds: 60, checkers: [durable]}
   edits:
     - in: machine/guarded.rounds.readOwn
       start: own.batch = 0
 
 - name: guess-answers
   mistake: A command that changes nothing gets its reply from the node's own record.
+  search: {plans: disruptions, seeds: 60, checkers: [redis]}
   edits:
     - in: server/batch.Queue.finishRead
       skip: if r.Unconfirmed
 
 - name: guess-time-left
   mistake: A command shows the time left of a value that was only guessed.
+  search: {plans: disruptions, seeds: 60, checkers: [redis]}
   edits:
     - in: server/batch.Job.needsTimeLeft
       start: return false
