@@ -35,7 +35,7 @@ var (
 	dividedFlag      = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
 	cachesFlag       = flag.Bool("sim.caches", false, "whether all clusters of TestSeed and TestHours have guarded keys, and evict some")
-	disruptionsFlag  = flag.Bool("sim.disruptions", false, "whether all clusters of TestSeed and TestHours have guarded keys, and disrupt their rounds if they have no other keys")
+	disruptionsFlag  = flag.Bool("sim.disruptions", false, "like -sim.guarded, and proposals trigger faults in all clusters that have only guarded keys")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	absenteesFlag    = flag.Bool("sim.absentees", false, "whether new disks join through outdated members in all clusters of TestSeed and TestHours that allow it")
