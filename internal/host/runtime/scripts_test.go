@@ -45,7 +45,7 @@ func TestNobodyIsAskedForScriptsDuringAnUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := tunedCluster(t, 3, nil, func(o *node.Options) {
 			if o.Self == "n1" {
-				o.Format = core.FormatRestarts
+				o.Format = core.FormatScriptFetch - 1
 			}
 		})
 		time.Sleep(time.Minute)

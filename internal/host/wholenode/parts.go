@@ -185,7 +185,7 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 // hasEndedUpgrade reports whether the cluster refuses the programs that do not know the log in front of pebble.
 func (s *Service) hasEndedUpgrade() bool {
 	p := s.parts.Load()
-	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatTransactions
+	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatWriteBackLog
 }
 
 // Throttled reports whether requests are so slow that background work is reduced.

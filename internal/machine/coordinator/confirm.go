@@ -45,7 +45,7 @@ func (r *request) writeQuorum(l *ring.Layout) int {
 
 // reportsUnconfirmed reports whether the result of a read says what is not confirmed. Older members cannot execute a confirmation.
 func (r *request) reportsUnconfirmed() bool {
-	return r.Options.ForWrite && r.c.view.Agreed >= core.FormatRounds
+	return r.Options.ForWrite && r.c.view.Agreed >= core.FormatOrdinaryTransactions
 }
 
 // readConfirms reports whether the answers to the read of a key confirm a set.

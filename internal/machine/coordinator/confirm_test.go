@@ -56,7 +56,7 @@ func (b *bench) getForWrite(o core.Options, answer version.Siblings) core.Result
 // readUnconfirmed is the scenario read-unconfirmed: a GETDEL finds a tombstone that only this node has.
 func readUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatRounds)
+	b.agreeOn(core.FormatOrdinaryTransactions)
 	if before, _ := valueAndTombstone(); !b.getForWrite(core.Options{}, before).Unconfirmed {
 		return "the result does not say that one node has the tombstone"
 	}
@@ -71,10 +71,10 @@ func TestWhenAReadIsConfirmed(t *testing.T) {
 		answer      version.Siblings
 		unconfirmed bool
 	}{
-		"two equal answers":  {core.FormatRounds, core.Options{}, after, false},
-		"fewer reads than W": {core.FormatRounds, core.Options{R: 1}, after, true},
-		"a larger W":         {core.FormatRounds, core.Options{W: 3}, after, true},
-		"one copy is W":      {core.FormatRounds, core.Options{W: 1}, before, false},
+		"two equal answers":  {core.FormatOrdinaryTransactions, core.Options{}, after, false},
+		"fewer reads than W": {core.FormatOrdinaryTransactions, core.Options{R: 1}, after, true},
+		"a larger W":         {core.FormatOrdinaryTransactions, core.Options{W: 3}, after, true},
+		"one copy is W":      {core.FormatOrdinaryTransactions, core.Options{W: 1}, before, false},
 		"older members":      {core.FormatRows, core.Options{}, before, false},
 	} {
 		b := newBench(t, "a", 3)
@@ -89,7 +89,7 @@ func TestWhenAReadIsConfirmed(t *testing.T) {
 func TestReadIsUnconfirmedWithoutTheNextOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.view(layout(t, 3), layout(t, 26))
-	b.agreeOn(core.FormatRounds)
+	b.agreeOn(core.FormatOrdinaryTransactions)
 	if _, after := valueAndTombstone(); !b.getForWrite(core.Options{}, after).Unconfirmed {
 		t.Error("the read counts as confirmed")
 	}
@@ -98,7 +98,7 @@ func TestReadIsUnconfirmedWithoutTheNextOwners(t *testing.T) {
 // listUnconfirmed is the scenario list-unconfirmed: of three keys, both owners that are read have only the second one.
 func listUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatRounds)
+	b.agreeOn(core.FormatOrdinaryTransactions)
 	p, keys := b.keysOf(b.key(true), 3)
 	b.hold(keys[0], keys[1])
 	b.list(p, core.Key{}, core.Options{R: 1, ForWrite: true}, core.ListOptions{}) // it reads W owners all the same
@@ -112,7 +112,7 @@ func listUnconfirmed(t *testing.T) string {
 // A confirmation may carry a delete, so it also goes to the owners that have refused writes for lack of space.
 func TestConfirmationReplicatesWhatWasFound(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatRounds)
+	b.agreeOn(core.FormatOrdinaryTransactions)
 	before, after := valueAndTombstone()
 	b.keep(after)
 	b.full["b"], b.full["c"] = core.Never, core.Never

@@ -31,7 +31,7 @@ func TestWhenOwnersGetOnlyADifference(t *testing.T) {
 	}{
 		"one writer":      {core.FormatDifferences, time.Second, 1},
 		"several writers": {core.FormatDifferences, ms, 2},
-		"older members":   {core.FormatRounds, time.Second, 2},
+		"older members":   {core.FormatDifferences - 1, time.Second, 2},
 	} {
 		_, e := persistLarge(t, c.agreed, c.age)
 		if m := e.Msg.(*core.Apply); len(m.Set.Versions) != c.versions || (m.Whole != 0) != (c.versions == 1) {

@@ -21,7 +21,7 @@ type following struct {
 	r      *request
 	layout ring.Name
 	owners []id.Node
-	// surveys is set if all members know the messages of core.FormatRounds.
+	// surveys is set if all members know the messages of core.FormatWatchSurveys.
 	surveys bool
 	// before is the watcher's cursor, without the standbys that cannot be used.
 	before core.Cursor
@@ -45,7 +45,7 @@ func (t *following) begin(_ core.Now, _ *core.Out) outcome {
 	r := t.r
 	c := t.r.c
 	at := c.view.ReadLayout()
-	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), surveys: c.view.Agreed >= core.FormatRounds, before: r.Watch.Cursor}
+	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), surveys: c.view.Agreed >= core.FormatWatchSurveys, before: r.Watch.Cursor}
 	if !t.surveys {
 		t.before.Sources = slices.DeleteFunc(slices.Clone(t.before.Sources), func(s core.Source) bool { return !s.IsExact() })
 	}

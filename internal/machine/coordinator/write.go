@@ -64,7 +64,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	}
 	local := w.localWrite(now)
 	res := r.c.writeInTurn(now, &local, out)
-	if res.Found != nil && r.c.view.Agreed >= core.FormatTransactions {
+	if res.Found != nil && r.c.view.Agreed >= core.FormatScriptTime {
 		res.Found.At = local.Wall
 	}
 	switch {
@@ -97,8 +97,8 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
-		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatRounds, Hides: agreed >= core.FormatRounds,
-		FreshStarts: agreed >= core.FormatRestarts,
+		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatOrderedShares, Hides: agreed >= core.FormatHiddenLives,
+		FreshStarts: agreed >= core.FormatFreshStarts,
 		Write: version.Write{
 			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},

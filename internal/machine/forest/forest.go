@@ -78,7 +78,7 @@ func (pt *partitionTree) isWorthSaving() bool {
 
 // SetPartitions plans a tree for each partition of this shard that the node owns, and removes the other trees.
 func (f *Forest) SetPartitions(partitions int, agreed core.Format, owns func(ring.Partition) bool) {
-	f.journal.allowed = agreed >= core.FormatCells
+	f.journal.allowed = agreed >= core.FormatTreeJournal
 	partitionBits := uint8(bits.Len(uint(partitions)) - 1)
 	if !f.partitionsKnown || partitionBits != f.partitionBits {
 		// The number of partitions only changes when a node without keys joins another cluster.

@@ -152,7 +152,7 @@ func (m *Machine) describe(now core.Now, r *record) *core.Prepared {
 	return &core.Prepared{
 		Disk: m.view.Acceptor, Granted: true, Promised: r.promised, Accepted: r.accepted, State: r.state,
 		Age: m.ageOf(now, r), Lived: m.lived(now, r),
-		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatLines,
+		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatFullOwners,
 	}
 }
 
@@ -300,7 +300,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	ranges, limit := m.planScan(e.Partition, q)
 	answer.Through = m.records.scanRanges(ranges, limit, out, func(key core.GuardedKey, r record) {
-		pending := r.promised > r.accepted && m.view.Agreed >= core.FormatLines
+		pending := r.promised > r.accepted && m.view.Agreed >= core.FormatOpenPromises
 		isBlank := r.accepted == 0 && !pending
 		if isBlank || r.since != t.since && !salvages {
 			return

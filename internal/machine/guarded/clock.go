@@ -35,7 +35,7 @@ func (m *Machine) clockAt(now core.Now) core.VoteClock { return m.view.Votes.Aft
 
 // storesClock reports whether the clock is written. The doctor of older releases would take its record for damage.
 func (m *Machine) storesClock() bool {
-	return m.view.Agreed >= core.FormatAges && m.view.MayVoteOnGuardedKeys()
+	return m.view.Agreed >= core.FormatVoteNumbers && m.view.MayVoteOnGuardedKeys()
 }
 
 // saveClock adds the clock to the present batch, once.

@@ -135,13 +135,13 @@ func TestIndexFollowsTheSetting(t *testing.T) {
 func TestNoIndexWhileOlderReleasesMayRun(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.database = testCache
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines })
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatEvictions - 1 })
 	c.restartWithLimit("a", 1<<20)
 	c.putItems(3)
 	if c.wantItems(0); c.nodes["a"].TakeCacheReport().State != core.CacheUpgrading {
 		t.Error("the report does not say that the limit waits for the upgrade")
 	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatRestarts })
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatEvictions })
 	c.run("abc", time.Second)
 	c.wantItems(3)
 }
@@ -227,7 +227,7 @@ func TestYoungKeysAreSpared(t *testing.T) {
 }
 
 func TestTombstonesOfCacheAreErasedSoon(t *testing.T) {
-	for format, want := range map[core.Format]uint64{core.FormatCaches: 0, core.FormatCaches - 1: 1} {
+	for format, want := range map[core.Format]uint64{core.FormatShortTombstones: 0, core.FormatShortTombstones - 1: 1} {
 		c := newCache(t)
 		for _, name := range each("abc") {
 			c.setView(name, func(v *core.View) { v.Agreed = format })

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// From core.FormatRestarts on, an owner derives two indexes from its records, and updates them in the batch of each change:
+// From core.FormatGuardedIndexes on, an owner derives two indexes from its records, and updates them in the batch of each change:
 //
 //   - A hash tree of each partition lets catch-up find the keys that differ (differences.go). It covers the key and the version of each
 //     value, because the rest of a record differs between owners.
@@ -98,7 +98,7 @@ func (m *Machine) newForest(store core.Store) *forest.Forest {
 
 // hasIndexes reports whether this node keeps the indexes. An older release would change the records without them.
 func (m *Machine) hasIndexes() bool {
-	return m.view.Guard != nil && m.view.Agreed >= core.FormatRestarts
+	return m.view.Guard != nil && m.view.Agreed >= core.FormatGuardedIndexes
 }
 
 // planTrees asks for a tree of each partition that the guard gives to this disk.

@@ -177,14 +177,14 @@ func TestIndexesAreBuiltAfterAnUpgrade(t *testing.T) {
 			c.setView(name, func(v *core.View) { v.Agreed = f })
 		}
 	}
-	agree(core.FormatLines)
+	agree(core.FormatGuardedIndexes - 1)
 	c.setMany("abc", "old", 600, value("x"))
 	c.setGarbage()
 	c.crashOwners()
 	if c.run("abc", time.Second); c.countRecords("a", core.IsGuardedIndexKey) != 0 {
 		t.Fatal("a has records that release 0.7 does not know")
 	}
-	agree(core.FormatRestarts)
+	agree(core.FormatGuardedIndexes)
 	c.step("a", c.nodes["a"].Tick)
 	c.setMany("abc", "old", 100, value("y")) // on both sides of the cursor of a
 	c.requireCleanedUp(600)

@@ -300,12 +300,12 @@ func TestSortedSetNeedsTheFormat(t *testing.T) {
 	if r := c.write("a", w); r.Code != core.CodeUnsupported {
 		t.Errorf("the write ends with %v beside an older release", r.Code)
 	}
-	c.setView("a", func(v *core.View) { v.Possible = core.FormatTransactions })
+	c.setView("a", func(v *core.View) { v.Possible = core.FormatSortedSets })
 	r := c.write("a", w)
-	if c.run("abc", time.Second); r.won() || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatTransactions {
+	if c.run("abc", time.Second); r.won() || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatSortedSets {
 		t.Errorf("the write does not ask and wait for the agreement: %v", r.Code)
 	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatTransactions })
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatSortedSets })
 	if c.await(r); !r.won() {
 		t.Errorf("after the agreement the write ends with %v", r.Code)
 	}

@@ -126,10 +126,13 @@ func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) 
 func formatOf(q *core.Request) core.Format {
 	if step := q.Guarded.Step; step != nil && step.Large {
 		// Release 0.6 cannot read its holds and its receipt. Its reads wait too, so that it is refused before it holds a key.
-		return core.FormatLines
+		return core.FormatLargeTransactions
 	}
-	if v := &q.Guarded.Write.Value; q.Guarded.Step != nil || sortedset.Is(v.Type, v.Data) {
+	if q.Guarded.Step != nil {
 		return core.FormatTransactions
+	}
+	if v := &q.Guarded.Write.Value; sortedset.Is(v.Type, v.Data) {
+		return core.FormatSortedSets
 	}
 	return core.FormatGuarded
 }
@@ -143,7 +146,7 @@ func (r *request) awaitsFormat() bool {
 // prepareForOlderFormat lets a transaction or sorted set ask the members to agree on its format.
 // A plain write goes without the time of its script, and an attempt reserves its key instead of joining the waitlist.
 func (r *request) prepareForOlderFormat(now core.Now) {
-	if s := r.Guarded.Step; s.Is(core.WaitStep) && r.m.view.Agreed < core.FormatRestarts {
+	if s := r.Guarded.Step; s.Is(core.WaitStep) && r.m.view.Agreed < core.FormatWaitlists {
 		r.Guarded = new(*r.Guarded)
 		r.Guarded.Step = &core.GuardedStep{Kind: core.ReadStep, ID: s.ID, Losses: 1, Large: s.Large}
 	}
@@ -151,7 +154,7 @@ func (r *request) prepareForOlderFormat(now core.Now) {
 	case r.awaitsFormat():
 		r.m.format = max(r.m.NeedsFormat(now), formatOf(r.Request))
 		r.m.formatTill = now.Mono + needFor
-	case r.Guarded.Write.Value.Time != 0 && r.m.view.Agreed < core.FormatTransactions:
+	case r.Guarded.Write.Value.Time != 0 && r.m.view.Agreed < core.FormatScriptTime:
 		r.Guarded = new(*r.Guarded)
 		r.Guarded.Write.Value.Time = 0
 	}
@@ -212,7 +215,7 @@ func (r *request) message() *core.Propose {
 // peeks reports whether the owners should not count the request as a use of its key.
 func (r *request) peeks() bool {
 	isUse := !r.Guarded.Peeks && !r.Options.OnlyExpiry
-	return r.Op == core.OpGuardedGet && !isUse && r.m.view.Agreed >= core.FormatCaches
+	return r.Op == core.OpGuardedGet && !isUse && r.m.view.Agreed >= core.FormatPeeks
 }
 
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.

@@ -99,7 +99,7 @@ func TestFullOwnerKeepsItsReserveBesideAMajority(t *testing.T) {
 func TestReserveHasLimits(t *testing.T) {
 	for name, limit := range map[string]func(*cluster){
 		"used up":      func(c *cluster) { c.nodes["b"].reserveUsed = true },
-		"older format": func(c *cluster) { c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines - 1 }) },
+		"older format": func(c *cluster) { c.setView("a", func(v *core.View) { v.Agreed = core.FormatFullOwners - 1 }) },
 	} {
 		c := withFullOwner(t)
 		c.set("abc", value("larger"))

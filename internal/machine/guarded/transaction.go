@@ -17,7 +17,7 @@ const codeHeld = core.CodeNotReady
 const (
 	noHold = iota
 	smallHold
-	largeHold // needs core.FormatLines
+	largeHold // needs core.FormatLargeTransactions
 )
 
 // hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
@@ -146,7 +146,7 @@ func holdIn(encoded []byte) *hold {
 	return s.hold
 }
 
-// HasLargeTransaction reports whether an encoded state has a hold or a receipt that needs core.FormatLines.
+// HasLargeTransaction reports whether an encoded state has a hold or a receipt that needs core.FormatLargeTransactions.
 func HasLargeTransaction(encoded []byte) bool {
 	if !NeedsTransactions(encoded) {
 		return false

@@ -68,7 +68,7 @@ func TestAbandonedTurnEnds(t *testing.T) {
 
 func TestOlderFormatHasNoWaitlist(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLines })
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatWaitlists - 1 })
 	wait, read := c.sendStep(core.WaitStep, 1, 0), c.sendStep(core.ReadStep, 2, 0)
 	if write := c.create("a", "x"); wait.Code != core.CodeNotFound || read.Code != 0 || len(c.Queue) > 0 {
 		t.Errorf("the key is not reserved: the codes are %v, %v and %v", wait.Code, read.Code, write.Code)

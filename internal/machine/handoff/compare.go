@@ -77,7 +77,7 @@ func (q *pusher) askForList(now core.Now, l *listing, t *peercall.Target, out *c
 		return
 	}
 	cost := admission.MessageCost + admission.ItemCost*l.keys
-	if q.view.Format >= core.FormatCells { // the owner keeps its own rate
+	if q.view.Format >= core.FormatPullPauses { // the owner keeps its own rate
 		q.pool.Charge(now.Mono, &q.slot, cost)
 	} else {
 		q.pool.ChargeRemote(now.Mono, &q.slot, cost)

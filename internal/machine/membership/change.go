@@ -32,9 +32,9 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		refuse(core.CodeUnsupported, "some members may run a release that cannot accept the loss of all voters; upgrade all nodes; if they have just started, try again in a moment")
 	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatDatacentres:
 		refuse(core.CodeRefused, "some members may run a release that does not support datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
+	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatDrains:
 		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
+	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatFallbackLimits:
 		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	default:
 		m.voting.Add(now, c, out)

@@ -86,7 +86,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		m.gossip.Reply(now, e, sender.Addr, state, out)
 	case m.topology.IsOfOtherLine(&sender, state):
 		m.refuseOtherLine(&sender, state)
-		if state.Format >= core.FormatLines { // the answer lets the sender report the second cluster too
+		if state.Format >= core.FormatDecisionLines { // the answer lets the sender report the second cluster too
 			m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.roster.Cluster), out)
 		}
 	case m.isFromOlder(e, state):

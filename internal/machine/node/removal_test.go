@@ -15,7 +15,7 @@ func newSingleNode(t *testing.T) *testShard {
 	o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1
 	s := newTestShard(o, newLayout(t, "n1"))
 	v := stableView("n1", s.layout)
-	v.Agreed = core.FormatRounds
+	v.Agreed = core.FormatRemovalRounds
 	s.SetView(s.now, v, &s.out)
 	return s
 }

@@ -150,7 +150,7 @@ func pauseOf(v *core.View) core.RemovalPause {
 	switch {
 	case len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing:
 		return core.PausedForLayout
-	case v.Agreed < core.FormatRounds:
+	case v.Agreed < core.FormatRemovalRounds:
 		return core.PausedForUpgrade
 	}
 	return core.NotPaused

@@ -241,7 +241,7 @@ func TestRemovalPausesDuringUpgrade(t *testing.T) {
 	if p := c.owners[0].Progress(); len(c.log) > 0 || p.Pause != core.PausedForUpgrade {
 		t.Errorf("%d messages before the members agree; progress %+v", len(c.log), p)
 	}
-	c.agreed = core.FormatRounds
+	c.agreed = core.FormatRemovalRounds
 	c.view()
 	c.run(removalTime)
 	c.expect("after the members have agreed", "---")

@@ -23,7 +23,7 @@ func (rm *Remover) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 }
 
-// refuse returns why a request is refused, or 0 if it is valid. It refuses all requests of releases before core.FormatRounds,
+// refuse returns why a request is refused, or 0 if it is valid. It refuses all requests of releases before core.FormatRemovalRounds,
 // because these compute another digest of the members.
 func (rm *Remover) refuse(e *core.Envelope) core.Refusal {
 	l, stamp := rm.layout, rm.view.Stamp()

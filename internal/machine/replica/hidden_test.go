@@ -35,7 +35,7 @@ func hiddenScenarios() []coretest.Scenario {
 	}
 }
 
-// twoDatacentres returns two owners that have agreed on core.FormatRounds. US has a due index.
+// twoDatacentres returns two owners that have agreed on core.FormatHiddenLives. US has a due index.
 func twoDatacentres(t *testing.T) (us, eu *owner) {
 	t.Helper()
 	us, eu = twoOwners(t)

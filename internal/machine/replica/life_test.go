@@ -36,7 +36,7 @@ type owner struct {
 	*harness
 	wall   int64
 	unsure bool // it has not compared its clock
-	hides  bool // it has also agreed on core.FormatRounds
+	hides  bool // it has also agreed on core.FormatHiddenLives
 	old    bool // it has not heard of the agreement
 }
 

@@ -39,7 +39,7 @@ type (
 		// BeginBy is the Mono of the receiver's process Start from which the request is not executed; 0: there is no limit.
 		Start   uint64
 		BeginBy time.Duration
-		Peeks   bool // as in Guarded; from FormatCaches on
+		Peeks   bool // as in Guarded; from FormatPeeks on
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
@@ -79,7 +79,7 @@ type (
 		State    []byte
 		Age      time.Duration // for how long the owner has had State, at least
 		Lived    time.Duration // the age of its value at this owner, if that has a TTL
-		Full     bool          // the owner has no space for a larger value; from FormatLines on
+		Full     bool          // the owner has no space for a larger value; from FormatFullOwners on
 	}
 
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
@@ -90,7 +90,7 @@ type (
 		State  []byte
 		Lived  time.Duration // the age of its value, for an owner that lacks it
 		// UsesReserve says that a client's request has no majority without a full disk, which then stores the state in its
-		// reserve. It needs FormatLines.
+		// reserve. It needs FormatFullOwners.
 		UsesReserve bool
 
 		// First is 0 except in a short round, which needs FormatShortRounds. That round also asks for the promise of the ballots First
@@ -121,7 +121,7 @@ type (
 		After    GuardedKey // zero: from the beginning
 		Database uint8      // 0: all
 		ListOptions
-		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend, and need FormatRestarts.
+		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend, and need FormatGuardedIndexes.
 		Spans []TreeSpan
 		// Parts, unless it is 0, asks for the hash tree's sums over so many equal parts of each span, instead of states. It is a
 		// power of two up to MaxSpanParts.
@@ -149,7 +149,7 @@ type AcceptedState struct {
 	State  []byte
 	Lived  time.Duration // as in Prepared
 	// Pending says that the owner has promised a higher ballot. Ballot is 0 if it has accepted nothing yet. Owners report both
-	// from FormatLines on.
+	// from FormatOpenPromises on.
 	Pending bool
 }
 

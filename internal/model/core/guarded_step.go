@@ -6,7 +6,7 @@ const (
 	// MaxTransactionKeys limits the guarded keys of a transaction.
 	MaxTransactionKeys = 1024
 
-	// SmallTransactionKeys is that limit until the members have agreed on FormatLines. A transaction with more keys is large.
+	// SmallTransactionKeys is that limit until the members have agreed on FormatLargeTransactions. A transaction with more keys is large.
 	SmallTransactionKeys = 128
 
 	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into MaxGuardedStateBytes.
@@ -30,7 +30,7 @@ type GuardedStep struct {
 	Stamp uint64
 	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
 	Writes bool
-	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it. It needs FormatLines.
+	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it. It needs FormatLargeTransactions.
 	Large bool
 
 	// The other keys are in the same database.
@@ -55,7 +55,7 @@ const (
 	InstallStep                     // ends the hold of a committed attempt, and writes its value
 	ReleaseStep                     // ends the hold of an attempt that will never commit
 	DropReceiptStep                 // drops the receipt
-	WaitStep                        // waits until the attempt is the next one that may reserve the key; needs FormatRestarts
+	WaitStep                        // waits until the attempt is the next one that may reserve the key; needs FormatWaitlists
 )
 
 // Is reports whether s, which may be nil, has a kind.

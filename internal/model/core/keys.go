@@ -25,7 +25,7 @@ const (
 	prefixTenure    = 'o' // what an owner of guarded keys keeps about one partition
 	prefixRows      = 'r' // a record of the index of one partition's rows
 
-	// These are derived from the records of guarded keys, from FormatRestarts on.
+	// These are derived from the records of guarded keys, from FormatGuardedIndexes on.
 	prefixGuardedTree    = 'u'
 	prefixGuardedJournal = 'v'
 	prefixGuardedDue     = 'w'

@@ -25,7 +25,7 @@ type ListOptions struct {
 	// Rows, unless it is nil, has the keys of an OpRange and their order. It needs FormatRows.
 	Rows *RowRange
 	// Collections asks for the last row of each collection whose name has the prefix. After is then any row of the collection
-	// behind which the list continues. It needs FormatRounds.
+	// behind which the list continues. It needs FormatCollectionLists.
 	Collections bool
 }
 

@@ -39,11 +39,11 @@ type LocalWrite struct {
 	Tie Tie
 	// Lives says that the members have agreed on FormatLives.
 	Lives bool
-	// Ordered says that the members have agreed on FormatRounds, so a share may store the order of its amounts.
+	// Ordered says that the members have agreed on FormatOrderedShares, so a share may store the order of its amounts.
 	Ordered bool
 	// Hides says the same for the births of lives.
 	Hides bool
-	// FreshStarts says that the members have agreed on FormatRestarts; see version.Version.IsFreshStart.
+	// FreshStarts says that the members have agreed on FormatFreshStarts; see version.Version.IsFreshStart.
 	FreshStarts bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.

@@ -21,7 +21,7 @@ const (
 // The messages of removal rounds (contributing/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
 // repeat them. Both sides must have the same layouts, and the same digest Members of the members and of the holders' starts.
 type (
-	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes. It needs FormatRounds.
+	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes. It needs FormatRemovalRounds.
 	// Reply: Tracked.
 	Track struct {
 		Round       uint64 // a new number for each round, and the seed of its filters
@@ -106,7 +106,7 @@ type RemovalPause uint8
 // The reasons.
 const (
 	NotPaused        RemovalPause = iota
-	PausedForUpgrade              // the members have not agreed on FormatRounds
+	PausedForUpgrade              // the members have not agreed on FormatRemovalRounds
 	PausedForLayout               // a layout is changing, in any datacentre
 )
 

@@ -18,7 +18,7 @@ type Arrival struct {
 }
 
 // Source is an owner whose changes after an arrival turn a watcher's rows into its own. For each row, the watcher has the
-// owner's state, or the row has changed there after the arrival. The other fields name exceptions, and need FormatRounds.
+// owner's state, or the row has changed there after the arrival. The other fields name exceptions, and need FormatWatchSurveys.
 type Source struct {
 	Node id.Node
 	Arrival
@@ -64,7 +64,7 @@ type Watch struct {
 	Resumes bool
 }
 
-// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty. Before FormatRounds, all
+// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty. Before FormatWatchSurveys, all
 // notices have the topic Position.
 func (c Collection) PrefixTopic(prefix []byte) ring.Position {
 	return ring.Hash(append(c.Bytes(), prefix...))
@@ -119,7 +119,7 @@ type (
 		Root       TreeHash
 		NextExpiry int64
 
-		// The other fields need FormatRounds.
+		// The other fields need FormatWatchSurveys.
 		Reached  uint64   // as in Source
 		Keys     []string // sort keys; without a survey, the answer has only the first of these rows, changed or not
 		Survey   Survey   // is answered unless Root is the same

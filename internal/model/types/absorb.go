@@ -6,7 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// HasOrder reports whether a set has a share that needs core.FormatRounds.
+// HasOrder reports whether a set has a share that needs core.FormatOrderedShares.
 func HasOrder(set version.Siblings) bool {
 	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
 		return v.Kind == version.Count && len(v.Data) > 0 && v.Data[0]&hasOrder != 0

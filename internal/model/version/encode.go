@@ -42,7 +42,7 @@ const (
 	flagPart // since core.FormatTypes, and the next one too
 	flagCount
 	flagLife    // since core.FormatLives, and flagsExpiry too
-	flagBorn    // since core.FormatRounds
+	flagBorn    // since core.FormatHiddenLives
 	flagsExpiry = flagPart | flagCount
 )
 

@@ -82,7 +82,7 @@ func (v *Version) IsFreshStart() bool {
 }
 
 // Hides reports whether expiry only hides the members, fields and shares of s. That begins with the first change under
-// core.FormatRounds.
+// core.FormatHiddenLives.
 func (s Siblings) Hides() bool {
 	for i := range s.Versions {
 		if s.Versions[i].Born != 0 {

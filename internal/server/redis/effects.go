@@ -75,7 +75,7 @@ func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) strin
 	if sentinel.IsChannel(string(m.Channel)) {
 		return "ERR only the nodes publish on " + string(m.Channel) + ", because Sentinel clients follow its messages; use another channel"
 	}
-	if len(m.Data) > pubsub.PartBytes && t.server.Peers.Agreed() < core.FormatLines {
+	if len(m.Data) > pubsub.PartBytes && t.server.Peers.Agreed() < core.FormatPublishedParts {
 		return errNoParts
 	}
 	if totalBytes <= e.reserved {

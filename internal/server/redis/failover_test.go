@@ -162,11 +162,11 @@ func TestLargeMessagesNeedTheirFormat(t *testing.T) {
 			size    int
 			want    string
 		}{
-			{core.FormatSummaries, "PUBLISH", pubsub.PartBytes, ":0"},
-			{core.FormatSummaries, "PUBLISH", pubsub.PartBytes + 1, "-" + errNoParts},
-			{core.FormatLines, "PUBLISH", core.MaxPublicationData, ":0"},
-			{core.FormatLines, "PUBLISH", core.MaxPublicationData + 1, "-ERR a message can have 2 MiB"},
-			{core.FormatLines, "SET", pubsub.PartBytes, "-ERR an argument has"},
+			{core.FormatPublishedParts - 1, "PUBLISH", pubsub.PartBytes, ":0"},
+			{core.FormatPublishedParts - 1, "PUBLISH", pubsub.PartBytes + 1, "-" + errNoParts},
+			{core.FormatPublishedParts, "PUBLISH", core.MaxPublicationData, ":0"},
+			{core.FormatPublishedParts, "PUBLISH", core.MaxPublicationData + 1, "-ERR a message can have 2 MiB"},
+			{core.FormatPublishedParts, "SET", pubsub.PartBytes, "-ERR an argument has"},
 		} {
 			c.agreed.Store(uint32(test.agreed))
 			if got := send(test.command, "news", strings.Repeat("x", test.size)); !strings.HasPrefix(got, test.want) {

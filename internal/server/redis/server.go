@@ -142,7 +142,7 @@ func (s *Server) ChannelStats() pubsub.Stats { return s.broker.Stats() }
 // returnsPrevious reports whether the members have agreed on a format in which a write returns what it has replaced. DEL
 // must also work without that, while nodes are upgraded.
 func (s *Server) returnsPrevious() bool {
-	if !s.previous.Load() && core.Format(s.Backend.Status().Decisions.Format) >= core.FormatTypes {
+	if !s.previous.Load() && core.Format(s.Backend.Status().Decisions.Format) >= core.FormatPreviousValues {
 		s.previous.Store(true)
 	}
 	return s.previous.Load()

@@ -18,7 +18,7 @@ func (c formatChecker) observe(e event) {
 	case viewChanges:
 		c.checkAgreed(e.of, e.view)
 		if e.view.LimitsFallbacks() {
-			c.checkReads(e.of, core.FormatRounds, e.view.Layouts.Newest())
+			c.checkReads(e.of, core.FormatFallbackLimits, e.view.Layouts.Newest())
 		}
 	case sent:
 		if f := formatOf(e.envelope.Msg); f != 0 {
@@ -29,7 +29,7 @@ func (c formatChecker) observe(e event) {
 			c.checkReads(e.at, core.FormatLives, &e.set)
 		}
 		if types.HasOrder(e.set) || e.set.Hides() {
-			c.checkReads(e.at, core.FormatRounds, &e.set)
+			c.checkReads(e.at, core.FormatOrderedShares, &e.set)
 		}
 		if !e.key.row.IsZero() {
 			c.checkReads(e.at, core.FormatRows, &e.key.row)
@@ -76,11 +76,11 @@ func formatOf(m core.Message) core.Format {
 		return guardedFormatOf(m)
 	case *core.Forwarded:
 		if m.Result.Found != nil && m.Result.Found.At != 0 {
-			return core.FormatTransactions
+			return core.FormatScriptTime
 		}
 	case *core.Forward:
 		if m.Update.IsTransaction() {
-			return core.FormatRounds
+			return core.FormatOrdinaryTransactions
 		}
 	case *core.Apply:
 		if m.Whole != 0 {
@@ -98,19 +98,21 @@ func formatOf(m core.Message) core.Format {
 		}
 	case *core.List:
 		if m.Collections {
-			return core.FormatRounds
+			return core.FormatCollectionLists
 		}
 	case *core.Slice:
 		return core.FormatSlices
 	case *core.Follow:
 		if m.ByPrefix || m.Survey != core.NoSurvey || m.Reached != 0 || len(m.Keys)+len(m.Repairs) > 0 {
-			return core.FormatRounds
+			return core.FormatWatchSurveys
 		}
 		return core.FormatRows
 	case *core.Lease, *core.Changed:
 		return core.FormatRows
-	case *core.Track, *core.Barrier:
-		return core.FormatRounds
+	case *core.Track:
+		return core.FormatRemovalRounds
+	case *core.Barrier:
+		return core.FormatBarriers
 	}
 	return 0
 }
@@ -120,13 +122,13 @@ func guardedFormatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose:
 		if m.Peeks {
-			return core.FormatCaches
+			return core.FormatPeeks
 		}
 		if m.Step.Is(core.WaitStep) {
-			return core.FormatRestarts
+			return core.FormatWaitlists
 		}
 		if m.Step != nil && (m.Step.Large || len(m.Step.Held) >= core.SmallTransactionKeys) {
-			return core.FormatLines
+			return core.FormatLargeTransactions
 		}
 		if m.Step != nil || m.Write != nil && (m.Write.Value.Time != 0 || sortedset.Is(m.Write.Value.Type, m.Write.Value.Data)) {
 			return core.FormatTransactions
@@ -137,22 +139,25 @@ func guardedFormatOf(m core.Message) core.Format {
 		}
 	case *core.Prepared:
 		if m.Full {
-			return core.FormatLines
+			return core.FormatFullOwners
 		}
 	case *core.Scan:
 		if len(m.Spans) > 0 {
-			return core.FormatRestarts
+			return core.FormatGuardedIndexes
 		}
 	case *core.Scanned:
 		if slices.ContainsFunc(m.States, func(s core.AcceptedState) bool { return s.Pending }) {
-			return core.FormatLines
+			return core.FormatOpenPromises
 		}
 	case *core.Accept:
 		if m.First != 0 {
 			return core.FormatShortRounds
 		}
-		if m.UsesReserve || guarded.HasLargeTransaction(m.State) {
-			return core.FormatLines
+		if m.UsesReserve {
+			return core.FormatFullOwners
+		}
+		if guarded.HasLargeTransaction(m.State) {
+			return core.FormatLargeTransactions
 		}
 		if guarded.NeedsTransactions(m.State) {
 			return core.FormatTransactions

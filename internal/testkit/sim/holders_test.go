@@ -254,7 +254,7 @@ func TestLimitNeedsFormat(t *testing.T) {
 	}
 	s.run(10 * time.Second)
 	s.setLimit(1, 0)
-	if !s.w.hasAgreed(core.FormatRounds) {
+	if !s.w.hasAgreed(core.FormatFallbackLimits) {
 		t.Error("the members have not agreed on the format of the limit")
 	}
 }

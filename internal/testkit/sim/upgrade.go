@@ -27,7 +27,7 @@ func (p *Plan) WithUpgrade() *Plan {
 		return p
 	}
 	rng := core.Stream(p.Seed, "sim/upgrade")
-	p.FirstFormat = pick(rng, core.FormatTypes, core.FormatGuarded, core.FormatRows, core.FormatDifferences, core.FormatSummaries, core.FormatLines)
+	p.FirstFormat = pick(rng, core.FormatTypes, core.FormatGuarded, core.FormatRows, core.FormatDifferences, core.FormatSummaries, core.FormatDecisionLines)
 	at, pause := drawTime(rng, p.Length/4), pick(rng, 10*time.Second, p.Length/20)
 	for _, i := range rng.Perm(p.Nodes) {
 		at += drawTime(rng, pause)

@@ -164,7 +164,7 @@ func (g *Guarding) mustPrepare() bool {
 		// guarded keys.
 		return false
 	}
-	if t.Agreed() < core.FormatRounds {
+	if t.Agreed() < core.FormatEarlyGuards {
 		return false
 	}
 

@@ -85,7 +85,7 @@ func (l *link) handshake(nodes certs.Nodes) error {
 func (l *link) locate() {
 	d := l.distance()
 	l.sameZone.Store(d == core.SameZone)
-	l.remote.Store(l.format >= core.FormatDatacentres && d == core.OtherDatacentre)
+	l.remote.Store(l.format >= core.FormatCompression && d == core.OtherDatacentre)
 }
 
 // Receive returns the next answer to a part, and skips the answers to pings.
@@ -166,7 +166,7 @@ func (l *link) pack(message []byte, envelopes int) int {
 
 // packLocal is pack for a peer in this datacentre.
 func (l *link) packLocal(message []byte, envelopes int) int {
-	if l.format < core.FormatDatacentres {
+	if l.format < core.FormatCompression {
 		return len(message)
 	}
 	if l.sameZone.Load() {

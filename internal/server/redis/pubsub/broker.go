@@ -150,7 +150,7 @@ func (b *Broker) Admit(channel []byte) (receivers int, ok bool) {
 }
 
 // Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. Data above PartBytes needs
-// core.FormatLines. It cannot fail, because it may follow a commit.
+// core.FormatPublishedParts. It cannot fail, because it may follow a commit.
 func (b *Broker) Publish(messages ...core.Publication) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
