@@ -3158,7 +3158,7 @@ type GuardedPutRequest struct {
 	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Database  uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`  // as in a GuardedGetRequest
 	Condition *Condition             `protobuf:"bytes,3,opt,name=condition,proto3" json:"condition,omitempty"` // none: the value is always stored
-	Value     []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`         // at most 1 MiB
+	Value     []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`         // at most the node's max-value-bytes
 	// Ttl and expires have the same meaning as in a PutRequest.
 	Ttl           uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Expires       int64  `protobuf:"fixed64,6,opt,name=expires,proto3" json:"expires,omitempty"`

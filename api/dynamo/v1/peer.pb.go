@@ -906,6 +906,7 @@ type Envelope struct {
 	//	*Envelope_Erase
 	//	*Envelope_Scan
 	//	*Envelope_Scanned
+	//	*Envelope_Postponed
 	//	*Envelope_CellsAsk
 	//	*Envelope_CellsReply
 	//	*Envelope_Slice
@@ -1395,6 +1396,15 @@ func (x *Envelope) GetScanned() *Scanned {
 	return nil
 }
 
+func (x *Envelope) GetPostponed() *Postponed {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Postponed); ok {
+			return x.Postponed
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetCellsAsk() *CellsAsk {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_CellsAsk); ok {
@@ -1649,6 +1659,10 @@ type Envelope_Scanned struct {
 	Scanned *Scanned `protobuf:"bytes,55,opt,name=scanned,proto3,oneof"`
 }
 
+type Envelope_Postponed struct {
+	Postponed *Postponed `protobuf:"bytes,85,opt,name=postponed,proto3,oneof"`
+}
+
 type Envelope_CellsAsk struct {
 	CellsAsk *CellsAsk `protobuf:"bytes,57,opt,name=cells_ask,json=cellsAsk,proto3,oneof"`
 }
@@ -1768,6 +1782,8 @@ func (*Envelope_Erase) isEnvelope_Message() {}
 func (*Envelope_Scan) isEnvelope_Message() {}
 
 func (*Envelope_Scanned) isEnvelope_Message() {}
+
+func (*Envelope_Postponed) isEnvelope_Message() {}
 
 func (*Envelope_CellsAsk) isEnvelope_Message() {}
 
@@ -5289,6 +5305,52 @@ func (x *Proposed) GetDelay() uint64 {
 	return 0
 }
 
+// Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a
+// large value. It needs format 21.
+type Postponed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         uint32                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Postponed) Reset() {
+	*x = Postponed{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Postponed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Postponed) ProtoMessage() {}
+
+func (x *Postponed) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Postponed.ProtoReflect.Descriptor instead.
+func (*Postponed) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Postponed) GetBytes() uint32 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // GuardName names the decision that says which disks vote on guarded keys. A receiver with
 // another one refuses the request.
 type GuardName struct {
@@ -5301,7 +5363,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5375,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5388,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -5368,7 +5430,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5380,7 +5442,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5393,7 +5455,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -5483,7 +5545,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5557,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5570,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -5592,7 +5654,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5604,7 +5666,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5617,7 +5679,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -5704,7 +5766,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5716,7 +5778,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5729,7 +5791,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -5774,7 +5836,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5786,7 +5848,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5861,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -5854,7 +5916,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +5928,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +5941,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -5970,7 +6032,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6044,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6057,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -6058,7 +6120,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6070,7 +6132,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6083,7 +6145,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -6142,7 +6204,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6154,7 +6216,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6167,7 +6229,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -6211,7 +6273,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6223,7 +6285,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6236,7 +6298,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -6299,7 +6361,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6311,7 +6373,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6324,7 +6386,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -6357,7 +6419,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6431,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6444,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -6423,7 +6485,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6435,7 +6497,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6448,7 +6510,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -6468,7 +6530,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6480,7 +6542,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6493,7 +6555,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -6561,7 +6623,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6573,7 +6635,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6586,7 +6648,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -6768,7 +6830,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6780,7 +6842,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6793,7 +6855,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -6856,7 +6918,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6868,7 +6930,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +6943,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -6926,7 +6988,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6938,7 +7000,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6951,7 +7013,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -7055,7 +7117,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7067,7 +7129,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7080,7 +7142,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Member) GetId() string {
@@ -7364,7 +7426,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7438,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7451,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -7470,7 +7532,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7544,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7557,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Options) GetR() uint32 {
@@ -7583,7 +7645,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7595,7 +7657,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7608,7 +7670,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Result) GetCode() Code {
@@ -7696,7 +7758,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xe6\x15\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\x9c\x16\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -7754,7 +7816,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\baccepted\x184 \x01(\v2\x13.dynamo.v1.AcceptedH\x00R\baccepted\x12(\n" +
 	"\x05erase\x185 \x01(\v2\x10.dynamo.v1.EraseH\x00R\x05erase\x12%\n" +
 	"\x04scan\x186 \x01(\v2\x0f.dynamo.v1.ScanH\x00R\x04scan\x12.\n" +
-	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x122\n" +
+	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x124\n" +
+	"\tpostponed\x18U \x01(\v2\x14.dynamo.v1.PostponedH\x00R\tpostponed\x122\n" +
 	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
 	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
 	"cellsReply\x12(\n" +
@@ -8032,7 +8095,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05again\x18\x03 \x01(\bR\x05again\x12\x14\n" +
 	"\x05start\x18\x04 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05clock\x18\x05 \x01(\x04R\x05clock\x12\x14\n" +
-	"\x05delay\x18\x06 \x01(\x04R\x05delay\";\n" +
+	"\x05delay\x18\x06 \x01(\x04R\x05delay\"!\n" +
+	"\tPostponed\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\rR\x05bytes\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xec\x01\n" +
@@ -8348,7 +8413,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -8409,29 +8474,30 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*ProposedWrite)(nil), // 56: dynamo.v1.ProposedWrite
 	(*ProposedValue)(nil), // 57: dynamo.v1.ProposedValue
 	(*Proposed)(nil),      // 58: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 59: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 60: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 61: dynamo.v1.Prepared
-	(*Accept)(nil),        // 62: dynamo.v1.Accept
-	(*Accepted)(nil),      // 63: dynamo.v1.Accepted
-	(*Erase)(nil),         // 64: dynamo.v1.Erase
-	(*Scan)(nil),          // 65: dynamo.v1.Scan
-	(*Scanned)(nil),       // 66: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 67: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 68: dynamo.v1.Vote
-	(*Voted)(nil),         // 69: dynamo.v1.Voted
-	(*Ballot)(nil),        // 70: dynamo.v1.Ballot
-	(*Refused)(nil),       // 71: dynamo.v1.Refused
-	(*Gossip)(nil),        // 72: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 73: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 74: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 75: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 76: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 77: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 78: dynamo.v1.Member
-	(*Fill)(nil),          // 79: dynamo.v1.Fill
-	(*Options)(nil),       // 80: dynamo.v1.Options
-	(*Result)(nil),        // 81: dynamo.v1.Result
+	(*Postponed)(nil),     // 59: dynamo.v1.Postponed
+	(*GuardName)(nil),     // 60: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 61: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 62: dynamo.v1.Prepared
+	(*Accept)(nil),        // 63: dynamo.v1.Accept
+	(*Accepted)(nil),      // 64: dynamo.v1.Accepted
+	(*Erase)(nil),         // 65: dynamo.v1.Erase
+	(*Scan)(nil),          // 66: dynamo.v1.Scan
+	(*Scanned)(nil),       // 67: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 68: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 69: dynamo.v1.Vote
+	(*Voted)(nil),         // 70: dynamo.v1.Voted
+	(*Ballot)(nil),        // 71: dynamo.v1.Ballot
+	(*Refused)(nil),       // 72: dynamo.v1.Refused
+	(*Gossip)(nil),        // 73: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 74: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 75: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 76: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 77: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 78: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 79: dynamo.v1.Member
+	(*Fill)(nil),          // 80: dynamo.v1.Fill
+	(*Options)(nil),       // 81: dynamo.v1.Options
+	(*Result)(nil),        // 82: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -8442,11 +8508,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	34,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	37,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	38,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	71,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	72,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	39,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	40,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	72,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	73,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	73,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	74,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	41,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	42,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	24,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -8461,8 +8527,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	51,  // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
 	52,  // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
 	53,  // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	68,  // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	69,  // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	69,  // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	70,  // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
 	45,  // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
 	46,  // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	22,  // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
@@ -8471,75 +8537,76 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	27,  // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
 	54,  // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
 	58,  // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	60,  // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	61,  // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	62,  // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	63,  // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	64,  // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	65,  // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	66,  // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	28,  // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	29,  // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	43,  // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	17,  // 47: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	18,  // 48: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	20,  // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	21,  // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	13,  // 51: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	14,  // 52: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
-	15,  // 53: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
-	44,  // 54: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	44,  // 55: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	19,  // 56: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	32,  // 57: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,   // 58: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	80,  // 59: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	81,  // 60: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	44,  // 61: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	44,  // 62: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	16,  // 63: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	44,  // 64: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	50,  // 65: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	50,  // 66: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	56,  // 67: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	55,  // 68: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	8,   // 69: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	57,  // 70: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,   // 71: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	57,  // 72: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	59,  // 73: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	59,  // 74: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	59,  // 75: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	59,  // 76: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	67,  // 77: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	29,  // 78: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	70,  // 79: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	70,  // 80: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	70,  // 81: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	70,  // 82: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 83: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	74,  // 84: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	74,  // 85: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	78,  // 86: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 87: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	76,  // 88: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	77,  // 89: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	75,  // 90: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 91: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 92: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 93: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	79,  // 94: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 95: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 96: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 97: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 98: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 99: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 100: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	100, // [100:101] is the sub-list for method output_type
-	99,  // [99:100] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	61,  // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	62,  // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	63,  // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	64,  // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	65,  // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	66,  // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	67,  // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	59,  // 44: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
+	28,  // 45: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	29,  // 46: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	43,  // 47: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	17,  // 48: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	18,  // 49: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	20,  // 50: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	21,  // 51: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	13,  // 52: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
+	14,  // 53: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	15,  // 54: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	44,  // 55: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	44,  // 56: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	19,  // 57: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	32,  // 58: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 59: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	81,  // 60: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	82,  // 61: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	44,  // 62: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	44,  // 63: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	16,  // 64: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	44,  // 65: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	50,  // 66: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	50,  // 67: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	56,  // 68: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	55,  // 69: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	8,   // 70: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	57,  // 71: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 72: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	57,  // 73: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	60,  // 74: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	60,  // 75: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	60,  // 76: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	60,  // 77: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	68,  // 78: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	29,  // 79: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	71,  // 80: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	71,  // 81: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	71,  // 82: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	71,  // 83: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 84: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	75,  // 85: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	75,  // 86: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	79,  // 87: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 88: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	77,  // 89: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	78,  // 90: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	76,  // 91: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 92: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 93: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 94: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	80,  // 95: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 96: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 97: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 98: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 99: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 100: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 101: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	101, // [101:102] is the sub-list for method output_type
+	100, // [100:101] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -8588,6 +8655,7 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Erase)(nil),
 		(*Envelope_Scan)(nil),
 		(*Envelope_Scanned)(nil),
+		(*Envelope_Postponed)(nil),
 		(*Envelope_CellsAsk)(nil),
 		(*Envelope_CellsReply)(nil),
 		(*Envelope_Slice)(nil),
@@ -8606,7 +8674,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   73,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

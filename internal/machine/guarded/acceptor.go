@@ -57,7 +57,7 @@ type vote struct {
 	record
 	tenure tenure
 	batch  uint64 // makes the record durable
-	// inMemory is the highest promise to this node's own short rounds, which the record may lack.
+	// inMemory is the highest promise to this node's own short rounds or for a large record, which the record may lack.
 	inMemory core.Ballot
 }
 
@@ -69,7 +69,7 @@ func (m *Machine) load(key core.GuardedKey, out *core.Out) (v vote, votes bool) 
 	if v.record, v.batch, votes = m.records.record(key, out); v.since != v.tenure.since {
 		v.record = record{since: v.tenure.since, indexed: v.indexed}
 	}
-	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key))
+	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key), m.largePromises[string(key.Data())])
 	return v, votes
 }
 
@@ -124,14 +124,13 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
 			return
 		}
-		if m.refusesCacheKey(q.Key, &v.record) && !q.Cleans || !m.space.Reserve(q.Key, len(v.state), func() bool { return m.fullDiskPromises(q, &v.record) }) {
+		if m.refusesCacheKey(q.Key, &v.record) && !q.Cleans || !m.reserveForPromise(q, &v.record) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
 		invariant.Require(q.Last > v.highest(), "an owner promises only higher ballots than before")
-		v.promised = q.Last
 		m.saveClock(now, out)
-		promiseBatch := m.putRecord(q.Key, v.state, &v.record, out)
+		promiseBatch := m.promise(q, &v, out)
 
 		// The answer waits until the promise is durable. After a power loss this owner would otherwise accept a
 		// lower ballot, and two writes with the same condition could both win.
@@ -145,6 +144,15 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		answer.State = nil
 	}
 	m.reply(now, e, answer, v.batch, out)
+}
+
+// promise promises the ballots of a round, and returns the batch that makes this durable.
+func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
+	if m.promisesInMemory(q.Key, &v.record) {
+		return m.promiseInMemory(q.Key, v.tenure, q.Last, out)
+	}
+	v.promised = q.Last
+	return m.putRecord(q.Key, v.state, &v.record, out)
 }
 
 // describe returns this node's answer to a first question that it grants.

@@ -12,6 +12,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
+// copyPageBytes is the size of a page for which the old owners have time: that of the largest state with a small value. They announce
+// a larger one.
+const copyPageBytes = 4 << 20
+
 // copier copies the partitions that this node gains by the present guard, one page at a time. A partition whose sources do
 // not answer goes to the end of the line.
 type copier struct {
@@ -88,7 +92,7 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	g := m.view.Guard
 	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
 	m.start(c)
-	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, c.sourceGroups(), question, core.MaxGuardedStateBytes, c.fails, out))
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, c.sourceGroups(), question, copyPageBytes, c.fails, out))
 	c.settle(now, out)
 }
 

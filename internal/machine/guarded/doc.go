@@ -8,6 +8,7 @@
 //	round.go        the proposer: one round for all requests that wait for a key
 //	read.go         a read asks only a majority, and begins at any owner
 //	short.go        a write at the first owner asks both questions at once
+//	large.go        requests and rounds wait for the transfer of a large value
 //	turn.go         a write that has lost again and again gets its turn
 //	poll.go         one question to all owners, and the count of their votes
 //	state.go        what a round decides: the value, and the outcomes of recent writes
@@ -17,6 +18,7 @@
 //	recovery.go     ends the holds and receipts that a transaction has left
 //	lifetime.go     when a value with a TTL expires
 //	acceptor.go     the votes of an owner
+//	promise.go      it keeps the promises for large records in memory
 //	space.go        what rounds and owners do with full disks
 //	records.go      its records on disk
 //	clock.go        the clock by which its values age, and the numbers of its votes

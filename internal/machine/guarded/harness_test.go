@@ -30,6 +30,7 @@ type cluster struct {
 	starts  uint64
 	key     string
 	sent    int           // messages to other nodes
+	written int           // bytes that all nodes have written
 	reads   int           // records that all nodes have read
 	compare time.Duration // Config.CompareInterval from the next restart on
 
@@ -202,6 +203,7 @@ func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 			c.t.Fatalf("%v has failed with %v, or writes without a sync", name, out.Failed)
 		}
 		for _, w := range out.Writes {
+			c.written += len(w.Value)
 			if !core.IsGuardedIndexKey(w.Key) {
 				n.freed += w.Frees - len(w.Value)
 			}
@@ -249,13 +251,16 @@ func without[M core.Message](nodes string) func(*core.Envelope) bool {
 }
 
 // run lets some nodes work with each other for a while.
-func (c *cluster) run(nodes string, d time.Duration) {
+func (c *cluster) run(nodes string, d time.Duration) { c.runWith(nodes, d, among(nodes)) }
+
+// runWith is run with only the messages that pass.
+func (c *cluster) runWith(nodes string, d time.Duration, passes func(*core.Envelope) bool) {
 	var loops []coretest.Loop
 	for _, name := range each(nodes) {
 		n := c.nodes[name]
 		loops = append(loops, coretest.Loop{Next: n.Next, Tick: func() { c.step(name, n.Tick) }})
 	}
-	c.Run(d, among(nodes), loops)
+	c.Run(d, passes, loops)
 }
 
 // reply gets the result of a request. Its code is 0 until then.

@@ -114,6 +114,7 @@ func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *cor
 	after := r.index()
 	m.updateIndexes(key, r.indexed, after, out)
 	r.indexed = after
+	m.dropLargePromise(key, r.promised)
 	batch := m.records.replace(key, old, r.encode(), out)
 	out.Writes[len(out.Writes)-1].Headroom = m.headroom(key, r)
 	return batch

@@ -109,6 +109,7 @@ type Machine struct {
 	clock   voteClock
 
 	repeatedHolds map[string]repeatedHold // by store key
+	largePromises map[string]core.Ballot  // by store key; each is above the promise in the record
 
 	caches
 
@@ -126,7 +127,7 @@ func New(c Config, store core.Store, space Space, cache Cache, pool *admission.S
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
 		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
-		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{},
+		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
 	}
 	m.caches = newCaches(m)
@@ -174,6 +175,9 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.records.damaged, m.damaged = nil, 0
 	}
 	clear(m.promises)
+	maps.DeleteFunc(m.largePromises, func(_ string, promised core.Ballot) bool {
+		return promised.Guard() < v.Guard.NameOrZero().Number // this node refuses all rounds of older guards
+	})
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.pool.Release(now.Mono, &m.due.slot)
 	m.copier.restart(now, out)
@@ -211,6 +215,12 @@ func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	if a, ok := e.Msg.(*core.Accepted); ok && !a.Granted {
 		m.notePromise(e.Partition, a.Promised)
+	}
+	if a, ok := e.Msg.(*core.Postponed); ok {
+		if t, ok := m.tasks[e.Req].(postponable); ok {
+			t.postpone(now, e.From, a.Bytes, out)
+		}
+		return
 	}
 	if t := m.tasks[e.Req]; t != nil {
 		t.deliver(now, e, out)
@@ -322,7 +332,7 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 	return r
 }
 
-// NeedsFormat returns the format that a transaction waits for, or 0.
+// NeedsFormat returns the format that a request waits for, or 0.
 func (m *Machine) NeedsFormat(now core.Now) core.Format {
 	if now.Mono < m.formatTill && m.view.Agreed < m.format {
 		return m.format
@@ -421,6 +431,7 @@ func (m *Machine) sendFor(t core.Traffic, req core.ReqID, to id.Node, p ring.Par
 // reply answers e when a batch is durable, or at once if that is 0.
 func (m *Machine) reply(now core.Now, e *core.Envelope, message core.Message, batch uint64, out *core.Out) {
 	if out.Failed == nil {
+		m.announce(now, e, bytesIn(message), out)
 		answer := m.view.Answer(e, now.Mono+id.MaxMessageAge, message)
 		answer.Voted = m.numberFor(e.From, batch != 0)
 		out.SendAfter(batch, &answer)

@@ -17,6 +17,10 @@ type poll struct {
 	partition ring.Partition
 	asked     time.Duration // Mono
 	voters    []voter
+
+	// A round waits for the transfer of transferBytes until the Mono transferUntil. Both are 0 unless that is large.
+	transferBytes int
+	transferUntil time.Duration
 }
 
 // voter is a node that owns the partition in a live group.
@@ -54,6 +58,7 @@ func (m *Machine) ask(now core.Now, t *ticket, p *poll, groups []*decision.Group
 // listVoters begins a poll of the owners in some groups. Each is spare or unreachable.
 func (m *Machine) listVoters(now core.Now, p *poll, groups []*decision.Group) {
 	p.guard, p.asked = m.view.Guard, now.Mono
+	p.transferBytes, p.transferUntil = 0, 0
 	p.voters = slices.Grow(p.voters[:0], len(groups[0].Owners(p.partition)))
 	for _, g := range groups {
 		for _, owner := range g.Owners(p.partition) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -69,9 +70,14 @@ func (r *request) expire(code core.Code, out *core.Out) {
 	r.answer(code, nil, out)
 }
 
-// target returns how long the request should take. Its owners may be in other datacentres.
-func (r *request) target() time.Duration {
-	return r.m.config.PeerTimeout/fastShare + tripsPerRequest*r.m.longestTrip(r.partition)
+// target returns how long the request should take. Its owners may be in other datacentres. result may be nil.
+func (r *request) target(result *core.GuardedValue) time.Duration {
+	bytes := r.Size()
+	if result != nil {
+		bytes += len(result.Data)
+	}
+	// A large value is slow even on an idle node, which is no reason to let fewer requests run.
+	return r.m.config.PeerTimeout/fastShare + tripsPerRequest*r.m.longestTrip(r.partition) + id.TransferTime(bytes)
 }
 
 // longestTrip returns the time of a round trip to the most distant owner of a partition.

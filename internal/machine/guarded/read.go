@@ -22,7 +22,7 @@ const (
 func (r *request) mayReadHere() bool {
 	m := r.m
 	// Only the proposer knows the reservations, so it gets all reads of transactions.
-	isPlainRead := r.Op == core.OpGuardedGet && r.Guarded.Step == nil
+	isPlainRead := r.checks || r.Op == core.OpGuardedGet && r.Guarded.Step == nil
 	if !isPlainRead || r.triedHere || len(r.asked) > 0 || !m.asksOnlyMajority(r.partition) {
 		return false
 	}
@@ -54,8 +54,17 @@ func (r *rounds) beginRead(now core.Now, own *vote, votes bool, out *core.Out) {
 		m.askVoter(now, &r.ticket, &r.poll, v, r.question, out)
 	}
 	r.readOwn(now, own, votes, out)
-	m.wakeAt(&r.ticket, now.Mono+min(max(spareFactor*m.usualRead, minSpareDelay), minPatience)+trip)
+	m.wakeAt(&r.ticket, now.Mono+r.spareDelay()+trip)
 	r.settle(now, out)
+}
+
+// spareDelay returns for how long a read waits for the chosen owners, beside the round trip.
+func (r *rounds) spareDelay() time.Duration {
+	if isLarge(len(r.known)) {
+		// The chosen owners need some time to load the record, and a spare one would load it too.
+		return minPatience
+	}
+	return min(max(spareFactor*r.m.usualRead, minSpareDelay), minPatience)
 }
 
 // looksUnsettled reports whether this node's record shows that a single question will probably not answer a read.
@@ -125,7 +134,7 @@ func (m *Machine) noteLatePeers(p *poll) {
 func (r *rounds) askSpares(now core.Now, out *core.Out) {
 	m := r.m
 	m.askSpares(now, &r.ticket, &r.poll, r.question, out)
-	m.wakeAt(&r.ticket, now.Mono+m.timeFor(&r.poll, len(r.known), r.tries))
+	r.awaitAnswers(now, len(r.known), r.tries, out)
 }
 
 // endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.

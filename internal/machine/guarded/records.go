@@ -67,7 +67,7 @@ type tenure struct {
 	since  uint64
 	floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
 	copied uint64      // digest of the guard for which the partition was copied
-	// ceiling is at least each ballot that this disk has promised to its own short rounds. It is 0 before core.FormatShortRounds.
+	// ceiling is at least each ballot that this disk has promised in memory. It is 0 before core.FormatShortRounds.
 	ceiling core.Ballot
 
 	// These fields are not stored.
@@ -135,11 +135,11 @@ const (
 
 // Cache keeps durable records in memory, in the space that the node has for records of all kinds. Package replica implements it.
 type Cache interface {
-	// CachedRecord returns a copy of the record at a store key, or nil.
+	// CachedRecord returns the record at a store key, or nil. It must not be changed.
 	CachedRecord(key []byte) []byte
 	// CachesRecord reports whether CachedRecord probably has a record.
 	CachesRecord(key []byte) bool
-	// CacheRecord replaces the record at a store key, or removes it if value is nil.
+	// CacheRecord replaces the record at a store key, or removes it if value is nil. It may keep value.
 	CacheRecord(key string, value []byte)
 }
 

@@ -56,6 +56,10 @@ type request struct {
 	contended bool
 	// triedHere says that this node has tried to answer the read itself, although another owner is the key's proposer.
 	triedHere bool
+	// checks says that the request is a create that only reads its key so far; see probablyLoses.
+	checks bool
+
+	transfer transfer // at the node asked last
 
 	needsClock *contact // the node asked last, while the write waits for its clock
 	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
@@ -85,7 +89,9 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
 	case max(m.view.Agreed, m.view.Possible) < formatOf(q):
-		m.finish(q, core.NotExecuted(core.CodeUnsupported), out)
+		refusal := core.NotExecuted(core.CodeUnsupported)
+		refusal.LargeValue = isLarge(q.Size())
+		m.finish(q, refusal, out)
 	case m.clients >= maxRequests:
 		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
 	case q.Op == core.OpGuardedList && q.Client != nil && !q.Client.Begins():
@@ -106,6 +112,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			if q.Options.OnlyExpiry {
 				r.beginExpiry(now, out)
 			}
+			r.checks = r.probablyLoses(now, out)
 		}
 		r.admit(now, out)
 	}
@@ -124,6 +131,10 @@ func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) 
 
 // formatOf returns the format that all members must read before a request can begin.
 func formatOf(q *core.Request) core.Format {
+	if isLarge(q.Size()) {
+		// Release 0.8 drops each message with such a value.
+		return core.FormatLargeValues
+	}
 	if step := q.Guarded.Step; step != nil && step.Large {
 		// Release 0.6 cannot read its holds and its receipt. Its reads wait too, so that it is refused before it holds a key.
 		return core.FormatLargeTransactions
@@ -143,7 +154,7 @@ func (r *request) awaitsFormat() bool {
 	return formatOf(r.Request) > max(r.m.view.Agreed, core.FormatGuarded)
 }
 
-// prepareForOlderFormat lets a transaction or sorted set ask the members to agree on its format.
+// prepareForOlderFormat lets a transaction, sorted set or large value ask the members to agree on its format.
 // A plain write goes without the time of its script, and an attempt reserves its key instead of joining the waitlist.
 func (r *request) prepareForOlderFormat(now core.Now) {
 	if s := r.Guarded.Step; s.Is(core.WaitStep) && r.m.view.Agreed < core.FormatWaitlists {
@@ -171,6 +182,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 	invariant.Check(!r.failed, "a request that has failed asks no further node")
 	m := r.m
 	r.needsClock = nil
+	r.transfer = transfer{}
 	if code := r.obstacle(now); code != core.CodeOK {
 		r.refusal = code
 		r.pause(now, out)
@@ -205,7 +217,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 
 func (r *request) message() *core.Propose {
 	message := &core.Propose{Key: r.key, Step: r.Guarded.Step, Peeks: r.peeks()}
-	if r.serial != 0 {
+	if r.serial != 0 && !r.checks {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
@@ -230,6 +242,10 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 		m.counters.Forwarded++
 	}
 	m.sendFor(r.traffic, r.id, c.node, r.partition, r.Deadline, message, out)
+	if isLarge(r.Size()) {
+		r.awaitTransfer(now, c, due)
+		return
+	}
 	m.wakeAt(&r.ticket, min(due, r.Deadline))
 }
 
@@ -383,6 +399,8 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 	switch r.noteAnswer(from); {
 	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)
+	case isResult(a.Code) && r.checks:
+		r.endCheck(now, &a.Value, out)
 	case isResult(a.Code):
 		if !r.Guarded.Step.Is(core.WaitStep) { // its time says nothing about the proposer
 			r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
@@ -392,6 +410,8 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 			r.replyAt = now.Mono + delay
 		}
 		r.end(now, a.Code, &a.Value, out)
+	case a.Code == core.CodeSetTooLarge:
+		r.end(now, a.Code, nil, out)
 	case r.failed:
 		r.fail(now, out)
 	case !r.awaits(from) || now.Mono >= r.Deadline:
@@ -399,6 +419,10 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		r.contended = r.Deadline-now.Mono < transactionPatience
 		// The request returns to the first live owner, which may have been slow only once. The other nodes reserve the key
 		// and end their holds there, so at another proposer it would never get its turn.
+		r.asked = r.asked[:0]
+		r.askNext(now, out)
+	case a.Code == core.CodeTimeout && r.transfer.until != 0:
+		// The write has waited behind a large value for longer than its limit allows. The proposer works, so it gets the next try.
 		r.asked = r.asked[:0]
 		r.askNext(now, out)
 	default:
@@ -438,6 +462,8 @@ func (r *request) wake(now core.Now, out *core.Out) {
 	case now.Mono >= r.Deadline:
 		r.end(now, core.CodeTimeout, nil, out)
 		return
+	case r.keepsWaiting(now, out):
+		return
 	case len(r.asked) > 0:
 		c := r.m.contact(r.asked[len(r.asked)-1])
 		c.avoided = now.Mono + avoidFor
@@ -451,7 +477,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 // end ends a request that has begun, and answers the client. value is nil if there is no result.
 func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, out *core.Out) {
 	invariant.Check(r.id != 0, "a request ends once")
-	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target())
+	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target(value))
 	if !r.Background {
 		r.m.config.Served.Add(traffic)
 	}
@@ -474,7 +500,7 @@ func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out
 			if g := m.view.Guard; g != nil {
 				result.Acknowledged = g.Live[0].Majority(r.partition)
 			}
-		case value == nil && (r.sent > 0 || r.proposed):
+		case value == nil && !r.checks && (r.sent > 0 || r.proposed):
 			result.Outcome = core.Unknown
 			result.Code = codeOfUnknown(code)
 		}

@@ -123,6 +123,7 @@ func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 	r := m.rounds[string(p.Key.Data())]
 	if r != nil {
 		r.waiting = append(append(r.waiting, m.release(p)...), p)
+		r.noteTransfer(now, p, out)
 		return
 	}
 	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), poll: poll{partition: m.view.Guard.At(p.Key.Position())}}
@@ -301,7 +302,9 @@ func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.Out) {
 	m := r.m
 	m.start(r)
-	m.wakeAt(&r.ticket, now.Mono+m.ask(now, &r.ticket, &r.poll, m.view.Guard.Live, question, bytes, r.tries, out))
+	m.listVoters(now, &r.poll, m.view.Guard.Live)
+	m.askSpares(now, &r.ticket, &r.poll, question, out)
+	r.awaitAnswers(now, bytes, r.tries, out)
 	r.settle(now, out)
 }
 
@@ -563,6 +566,9 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
 	a := core.Proposed{Code: p.code, Value: *value, Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
+	case reads && p.Step != nil && len(value.Data) > core.MaxTransactionBytes:
+		// The transaction must fail. It reads hundreds of keys at a time, whose values could exhaust the memory of its node.
+		return core.Proposed{Code: core.CodeSetTooLarge}
 	case reads && value.Exists():
 		a.Code = core.CodeOK
 	case reads:
@@ -653,17 +659,25 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	case r.step == pausing:
 		r.waitedInVain(now)
 		r.begin(now, true, out)
+	case r.awaitsTransfer(now):
+		r.pingAwaited(now, out)
+		r.m.wakeAt(&r.ticket, min(now.Mono+r.m.config.PeerTimeout, r.transferUntil))
 	case r.has(spare):
 		r.m.noteLatePeers(&r.poll)
 		r.askSpares(now, out)
 	case r.hasWon(): // it has waited for a further age
 		r.advance(now, out)
 	default:
-		for _, v := range r.voters {
-			if v.answer == awaited && v.node != r.m.config.Self {
-				r.m.contact(v.node).ping(now, r.key, out)
-			}
-		}
+		r.pingAwaited(now, out)
 		r.retry(now, out)
+	}
+}
+
+// pingAwaited pings the peers that have not answered the present question.
+func (r *rounds) pingAwaited(now core.Now, out *core.Out) {
+	for _, v := range r.voters {
+		if v.answer == awaited && v.node != r.m.config.Self {
+			r.m.contact(v.node).ping(now, r.key, out)
+		}
 	}
 }

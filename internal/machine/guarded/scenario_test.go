@@ -51,6 +51,8 @@ func scenarios() []coretest.Scenario {
 		{Name: "short-five-owners", Bug: "short-five-owners", Run: shortFiveOwners},
 		{Name: "short-vote-unheard", Bug: "short-vote-unheard", Run: shortVoteUnheard},
 		{Name: "short-one-age", Bug: "short-one-age", Run: shortOneAge},
+		{Name: "large-promise-ignored", Bug: "large-promise-ignored", Run: largePromiseIgnored},
+		{Name: "large-promise-volatile", Bug: "large-promise-volatile", Run: largePromiseVolatile},
 		{Name: "read-own-volatile", Bug: "read-own-volatile", Run: readOwnVolatile},
 		{Name: "guess-answers", Bug: "guess-answers", Run: guessAnswers},
 		{Name: "guess-time-left", Bug: "guess-time-left", Run: guessTimeLeft},

@@ -120,7 +120,7 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
 	m.askSpares(now, &r.ticket, &r.poll, question, out)
-	m.wakeAt(&r.ticket, now.Mono+m.timeFor(&r.poll, len(question.State), 0))
+	r.awaitAnswers(now, len(question.State), 0, out)
 	r.followShort(now, out)
 	r.settle(now, out)
 }

@@ -27,6 +27,14 @@ const (
 	lockBytes = 4 << 10
 )
 
+// reserveForPromise reports whether this node has the space to promise for a key of which it has the record own.
+func (m *Machine) reserveForPromise(q *core.Prepare, own *record) bool {
+	if m.promisesInMemory(q.Key, own) {
+		return m.space.Reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
+	}
+	return m.space.Reserve(q.Key, len(own.state), func() bool { return m.fullDiskPromises(q, own) })
+}
+
 // fullDiskPromises reports whether a full disk gives its promise for a key of which it has the record own.
 func (m *Machine) fullDiskPromises(q *core.Prepare, own *record) bool {
 	if own.promised == 0 {

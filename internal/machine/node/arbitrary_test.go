@@ -426,6 +426,7 @@ func (c *chaos) forgeAnswer(request core.Message) core.Message {
 		&core.ReadReply{Set: c.set(), Unfilled: c.chance(20)},
 		&core.PullReply{Items: []core.Item{{Key: key, Set: c.set()}}[:c.IntN(2)], Done: c.chance(50), Through: key, Unfilled: c.chance(20)},
 		&core.Prepared{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Accepted: c.ballot(), State: c.state(), Age: oneOf(c, 0, time.Hour)},
+		&core.Postponed{Bytes: oneOf(c, 0, core.MaxGuardedStateBytes)},
 		&core.Accepted{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Lived: oneOf(c, 0, time.Hour)},
 		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: c.guardedKey(), Ballot: c.ballot(), State: c.state()}}, Through: c.guardedKey()},
 		&core.Proposed{Code: oneOf(c, core.CodeOK, core.CodeNotReady, core.CodeOverloaded), Again: c.chance(50)},

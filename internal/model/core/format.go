@@ -71,6 +71,7 @@ const (
 	FormatPeeks           Format = 21 // reads that do not count as a use of a key
 	FormatShortRounds     Format = 21 // rounds with one question, the ceilings of their proposers, and reads that ask only a majority
 	FormatScriptFetch     Format = 21 // requests for Redis scripts
+	FormatLargeValues     Format = 21 // guarded values above SmallGuardedBytes, and the message Postponed
 
 	FormatNewest Format = 21 // the newest format that this node reads
 )

@@ -17,8 +17,14 @@ const (
 	MaxDatabase     = 15
 )
 
-// MaxGuardedBytes limits the value of a guarded key. Each change sends and stores all of it.
-const MaxGuardedBytes = 1 << 20
+const (
+	// MaxGuardedBytes limits the value of a guarded key. Each change sends and stores all of it. Owners accept this size, whatever
+	// limit they have for their own clients.
+	MaxGuardedBytes = id.MaxValueBytes
+
+	// SmallGuardedBytes is that limit until the members have agreed on FormatLargeValues.
+	SmallGuardedBytes = 1 << 20
+)
 
 // GuardedKey is a client's key in a database of guarded keys, in the format of a store key. It has the same position in
 // all databases. The zero GuardedKey stands for no key.

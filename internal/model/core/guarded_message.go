@@ -54,6 +54,12 @@ type (
 		Delay time.Duration
 	}
 
+	// Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a large value. It needs
+	// FormatLargeValues, and waits for no disk.
+	Postponed struct {
+		Bytes int // to transfer; at most MaxGuardedStateBytes
+	}
+
 	// Prepare asks an owner to promise the ballots First to Last to this round alone, and to accept no lower ones. If both
 	// are 0, it only reads. Reply: Prepared.
 	Prepare struct {
@@ -153,12 +159,13 @@ type AcceptedState struct {
 	Pending bool
 }
 
-func (*Propose) message()  {}
-func (*Proposed) message() {}
-func (*Prepare) message()  {}
-func (*Prepared) message() {}
-func (*Accept) message()   {}
-func (*Accepted) message() {}
-func (*Erase) message()    {}
-func (*Scan) message()     {}
-func (*Scanned) message()  {}
+func (*Propose) message()   {}
+func (*Proposed) message()  {}
+func (*Postponed) message() {}
+func (*Prepare) message()   {}
+func (*Prepared) message()  {}
+func (*Accept) message()    {}
+func (*Accepted) message()  {}
+func (*Erase) message()     {}
+func (*Scan) message()      {}
+func (*Scanned) message()   {}

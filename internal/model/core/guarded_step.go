@@ -9,6 +9,9 @@ const (
 	// SmallTransactionKeys is that limit until the members have agreed on FormatLargeTransactions. A transaction with more keys is large.
 	SmallTransactionKeys = 128
 
+	// MaxTransactionBytes limits the values of all keys of a transaction together.
+	MaxTransactionBytes = 4 << 20
+
 	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into MaxGuardedStateBytes.
 	MaxReceiptBytes = 512 << 10
 
@@ -47,6 +50,7 @@ type StepKind uint8
 
 // The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed,
 // their result has at most the stamp. A ReadStep without losses gets that code if other attempts compete for the key.
+// A ReadStep or WaitStep gets CodeSetTooLarge instead of a value above MaxTransactionBytes.
 const (
 	ReadStep        StepKind = iota // reads the key with its stamp
 	HoldStep                        // keeps all other requests from the key

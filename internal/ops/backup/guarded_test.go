@@ -101,7 +101,7 @@ func (c *cluster) fillGuarded() {
 	c.putGuarded(2, "set", core.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})
 	c.putGuarded(3, "map", core.GuardedValue{Type: types.Map, Data: []byte{1}, Expires: time.Now().Add(time.Hour).UnixNano()})
 	for i := range 4 {
-		c.putGuarded(uint8(4+i), "large", core.GuardedValue{Type: types.Value, Data: make([]byte, core.MaxGuardedBytes)})
+		c.putGuarded(uint8(4+i), "large", core.GuardedValue{Type: types.Value, Data: make([]byte, core.SmallGuardedBytes)})
 	}
 }
 

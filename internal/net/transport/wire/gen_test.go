@@ -497,6 +497,7 @@ func isReply(t rapid.TB, m core.Message) bool {
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
+		*core.Postponed,
 		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply:
 		return true
 	}

@@ -41,6 +41,8 @@ func guardedSize(m core.Message) int {
 		return size
 	case *core.Proposed:
 		return 2*flagBytes + fixedBytes + 2*varintBytes + guardedValueBytes + len(m.Value.Data)
+	case *core.Postponed:
+		return varintBytes
 	case *core.Prepare:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + 3*flagBytes
 	case *core.Prepared:
@@ -77,6 +79,8 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
 			Delay: uint64(m.Delay),
 		}}
+	case *core.Postponed:
+		out.Message = &dynamov1.Envelope_Postponed{Postponed: &dynamov1.Postponed{Bytes: uint32(m.Bytes)}}
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
@@ -171,6 +175,8 @@ func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 		return asRequest(propose(in.Propose))
 	case *dynamov1.Envelope_Proposed:
 		return asReply(proposed(in.Proposed))
+	case *dynamov1.Envelope_Postponed:
+		return asReply(postponed(in.Postponed))
 	case *dynamov1.Envelope_Prepare:
 		return asRequest(prepare(in.Prepare))
 	case *dynamov1.Envelope_Prepared:
@@ -261,6 +267,13 @@ func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	return &core.Proposed{
 		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
 	}, cmp.Or(codeErr, valueErr)
+}
+
+func postponed(in *dynamov1.Postponed) (core.Message, error) {
+	if in.Bytes > core.MaxGuardedStateBytes {
+		return nil, fmt.Errorf("an answer is postponed for %d bytes; the limit is %d", in.Bytes, core.MaxGuardedStateBytes)
+	}
+	return &core.Postponed{Bytes: int(in.Bytes)}, nil
 }
 
 func prepare(in *dynamov1.Prepare) (core.Message, error) {

@@ -54,7 +54,7 @@ func genGuarded(t *rapid.T) core.Message {
 	guard := ring.Name{Number: rapid.Uint64Max(decision.MaxGuardNumber).Draw(t, "guard"), Digest: rapid.Uint64().Draw(t, "digest")}
 	disk, yes := rapid.Uint64().Draw(t, "disk"), rapid.Bool().Draw(t, "granted or done")
 	a, b := genGuardedBallot(t), genGuardedBallot(t)
-	switch rapid.IntRange(0, 8).Draw(t, "guarded kind") {
+	switch rapid.IntRange(0, 9).Draw(t, "guarded kind") {
 	case 0:
 		return genPropose(t)
 	case 1:
@@ -71,6 +71,8 @@ func genGuarded(t *rapid.T) core.Message {
 	case 6:
 		return &core.Erase{Guard: guard, Key: genGuardedKey(t), Ballot: a}
 	case 7:
+		return &core.Postponed{Bytes: rapid.IntRange(0, core.MaxGuardedStateBytes).Draw(t, "bytes")}
+	case 8:
 		database := rapid.Uint8Max(core.MaxDatabase).Draw(t, "database")
 		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
 		if yes {
@@ -109,6 +111,7 @@ func guardedSamples() []core.Message {
 			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
 		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
+		&core.Postponed{Bytes: 1},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},
 		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true},
@@ -136,22 +139,23 @@ func breaking[K any](change func(K)) breaks {
 // breakGuarded returns functions that make the messages about guarded keys malformed, by the expected error.
 func breakGuarded() map[string]breaks {
 	return map[string]breaks{
-		"the database is 0":                 breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Database = 0 }),
-		"the database is 257":               breaking(func(m *dynamov1.Envelope_Erase) { m.Erase.Database = 257 }),
-		"the database of a scan is 16":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 16 }),
-		"a list is limited to 0 keys":       breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
-		"the key of a scan: the key has 0":  breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
-		"a hold names no last key":          breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
-		"only holds and commits":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 1024 held keys":       breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
-		"a restored version is":             breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
-		"a guarded value has 1048577 bytes": breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
-		"the end of a guarded value is -1":  breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
-		"the first ballot of a round is 3":  breaking(func(m *dynamov1.Envelope_Prepare) { m.Prepare.First = 3 }),
-		"the number of a guard is 1048576":  breaking(func(m *dynamov1.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
-		"a ballot or version is":            breaking(func(m *dynamov1.Envelope_Accepted) { m.Accepted.Promised = 1 << 63 }),
-		"the state of a guarded key has":    breaking(func(m *dynamov1.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
-		"state 1 of 1: the key has 2049":    breaking(func(m *dynamov1.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
+		"the database is 0":                breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Database = 0 }),
+		"the database is 257":              breaking(func(m *dynamov1.Envelope_Erase) { m.Erase.Database = 257 }),
+		"the database of a scan is 16":     breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 16 }),
+		"a list is limited to 0 keys":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
+		"the key of a scan: the key has 0": breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
+		"a hold names no last key":         breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
+		"only holds and commits":           breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
+		"a commit has 1024 held keys":      breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
+		"a restored version is":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
+		"an answer is postponed for":       breaking(func(m *dynamov1.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
+		"a guarded value has 16777217":     breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
+		"the end of a guarded value is -1": breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
+		"the first ballot of a round is 3": breaking(func(m *dynamov1.Envelope_Prepare) { m.Prepare.First = 3 }),
+		"the number of a guard is 1048576": breaking(func(m *dynamov1.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
+		"a ballot or version is":           breaking(func(m *dynamov1.Envelope_Accepted) { m.Accepted.Promised = 1 << 63 }),
+		"the state of a guarded key has":   breaking(func(m *dynamov1.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
+		"state 1 of 1: the key has 2049":   breaking(func(m *dynamov1.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
 		"a scan has 513 states": breaking(func(m *dynamov1.Envelope_Scanned) {
 			m.Scanned.States = slices.Repeat(m.Scanned.States, core.MaxListKeys+1)
 		}),

@@ -359,6 +359,18 @@
     - in: machine/guarded.state.abort
       start: if s.stamp != expected { return }
 
+- name: large-promise-ignored
+  mistake: An owner votes for ballots below its promise for a large record.
+  edits:
+    - in: machine/guarded.Machine.promiseInMemory
+      skip: m.largePromises[
+
+- name: large-promise-volatile
+  mistake: An owner stores no ceiling above its promise for a large record.
+  edits:
+    - in: machine/guarded.Machine.promiseInMemory
+      skip: if ballot >
+
 - name: short-promise-ignored
   mistake: The proposer of a short round votes for lower ballots of other nodes.
   search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}

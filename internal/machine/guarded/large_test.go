@@ -1,0 +1,201 @@
+package guarded
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// largeData is the smallest large value.
+func largeData() string { return strings.Repeat("v", core.SmallGuardedBytes+1) }
+
+// delayLarge lets some nodes work for a while, during which no large message arrives at a peer.
+func (c *cluster) delayLarge(nodes string, d time.Duration) {
+	c.runWith(nodes, d, func(e *core.Envelope) bool {
+		bytes := bytesIn(e.Msg)
+		switch m := e.Msg.(type) {
+		case *core.Accept:
+			bytes = len(m.State)
+		case *core.Propose:
+			if m.Write != nil {
+				bytes = len(m.Write.Value.Data)
+			}
+		}
+		return among(nodes)(e) && (!isLarge(bytes) || e.From == e.To)
+	})
+}
+
+// inFlight counts the messages of a type that wait for another node.
+func inFlight[M core.Message](c *cluster) int {
+	return countFunc(c.Queue, func(e core.Envelope) bool {
+		_, is := e.Msg.(M)
+		return is && e.From != e.To
+	})
+}
+
+func TestLargeValueNeedsItsFormat(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) { v.Agreed, v.Possible = core.FormatLargeValues-1, core.FormatLargeValues-1 })
+	if x := c.create("a", largeData()); x.Code != core.CodeUnsupported || !x.LargeValue || len(c.Queue) > 0 {
+		t.Errorf("with an older member, a write ends with %v after %d messages", x.Code, len(c.Queue))
+	}
+	c.set("abc", value(largeData()[1:]))
+
+	c.setView("a", func(v *core.View) { v.Possible = core.FormatNewest })
+	x := c.write("a", core.GuardedWrite{Value: value(largeData())})
+	c.run("abc", 100*time.Millisecond)
+	if needs := c.nodes["a"].NeedsFormat(c.Time()); x.Code != 0 || needs != core.FormatLargeValues {
+		t.Errorf("before the agreement, a write ends with %v and asks for the format %d", x.Code, needs)
+	}
+	c.setView("a", func(v *core.View) { v.Agreed = core.FormatNewest })
+	if c.run("abc", time.Second); !x.won() || c.read("bc") != largeData() {
+		t.Errorf("after the agreement, the write ends with %v", x.Code)
+	}
+}
+
+func TestForwardedReadWaitsForALargeAnswer(t *testing.T) {
+	c, first, _, _ := newLedCluster(t)
+	c.set(first+"abc", value(largeData()))
+	c.trust("d")
+	read := c.getAt("d", core.Guarded{})
+	if c.delayLarge(names, 900*time.Millisecond); inFlight[*core.Proposed](c) != 1 {
+		t.Errorf("%d owners send the value", inFlight[*core.Proposed](c))
+	}
+	if c.run(names, 0); !read.won() {
+		t.Errorf("the read ends with %v", read.Code)
+	}
+}
+
+func TestSmallWriteWaitsBehindALargeRound(t *testing.T) {
+	c, first, _, _ := newLedCluster(t)
+	c.trust("d")
+	large := c.write(id.Node(first), core.GuardedWrite{Value: value(largeData())})
+	small := c.write("d", core.GuardedWrite{Value: value("y")})
+	c.delayLarge(names, 900*time.Millisecond)
+	if sent, repeats := inFlight[*core.Accept](c), c.nodes["d"].counters.Repeated; sent != 2 || repeats != 0 {
+		t.Errorf("the value is sent %d times, and the small write was repeated at %d other nodes", sent, repeats)
+	}
+	c.run(names, time.Second)
+	if conflicts := c.nodes[id.Node(first)].counters.FellBack; !large.won() || !small.won() || conflicts != 0 || c.read("abc") != "y" {
+		t.Errorf("the writes end with %v and %v after %d conflicts", large.Code, small.Code, conflicts)
+	}
+}
+
+func TestLargeWriteLeavesAFailedProposer(t *testing.T) {
+	c, first, second, third := newLedCluster(t)
+	c.trust("d")
+	x := c.write("d", core.GuardedWrite{Value: value(strings.Repeat(largeData(), 8))})
+	c.delayLarge("d"+first, time.Millisecond)
+	if c.run("d"+second+third, 2*time.Second); !x.won() {
+		t.Errorf("the write ends with %v", x.Code)
+	}
+}
+
+func TestRoundWaitsForAMissedLargeValue(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("ab", value(largeData()))
+	read := c.getAt("c", core.Guarded{})
+	if c.delayLarge("abc", 900*time.Millisecond); inFlight[*core.Prepared](c) != 2 {
+		t.Errorf("the owners send the value %d times", inFlight[*core.Prepared](c))
+	}
+	if c.run("abc", time.Second); !read.won() || string(read.Guarded.Data) != largeData() {
+		t.Errorf("the read ends with %v", read.Code)
+	}
+}
+
+func TestCopyWaitsForALargePage(t *testing.T) {
+	c := newCluster(t, "abc")
+	data := strings.Repeat("v", core.MaxGuardedBytes)
+	c.set("abc", value(data))
+	c.change(names, "abd")
+	if c.delayLarge(names, 15*time.Second); inFlight[*core.Scanned](c) != 3 {
+		t.Errorf("the old owners send the page %d times", inFlight[*core.Scanned](c))
+	}
+	if c.run(names, time.Second); !c.finish() || c.read("da") != data {
+		t.Error("the new owner has not copied the value")
+	}
+}
+
+func TestDeleteDoesNotWriteALargeValueAgain(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("abc", value(largeData()))
+	for _, n := range c.nodes {
+		n.full, n.rewritesUsed = true, true
+	}
+	before := c.written
+	if c.set("abc", core.GuardedValue{}); c.written-before > 1000 || len(c.nodes["b"].largePromises) > 0 {
+		t.Errorf("the delete writes %d bytes, and leaves %d promises in memory", c.written-before, len(c.nodes["b"].largePromises))
+	}
+}
+
+func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.caches = true
+	c.restart("a")
+	version := c.set("abc", value(largeData()))
+	before := c.written
+	x := c.create("a", "x")
+	c.run("abc", 0)
+	if x.Code != core.CodeConditionFailed || x.Guarded.Version != version || c.written != before {
+		t.Errorf("the create ends with %v, and writes %d bytes", x.Code, c.written-before)
+	}
+	c.set("bc", core.GuardedValue{})
+	x = c.create("a", "x")
+	if c.run("abc", time.Second); !x.won() || c.read("bc") != "x" {
+		t.Errorf("after a missed delete, the create ends with %v", x.Code)
+	}
+}
+
+func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
+	for size, want := range map[int]core.Code{core.MaxTransactionBytes: core.CodeOK, core.MaxTransactionBytes + 1: core.CodeSetTooLarge} {
+		c := newCluster(t, "abc")
+		c.set("abc", value(strings.Repeat("v", size)))
+		c.trust("d")
+		read := c.getAt("d", core.Guarded{Step: &core.GuardedStep{Kind: core.ReadStep, ID: 1}})
+		if c.run(names, 0); read.Code != want || (read.Guarded != nil) != read.won() {
+			t.Errorf("a read of %d bytes ends with %v", size, read.Code)
+		}
+	}
+}
+
+// competeForLarge lets two replacements of a large value get their promises: a from a and b, and then c from b and c. It returns a
+// failure unless only one of them wins. between is called before their second questions arrive.
+func competeForLarge(t *testing.T, between func(*cluster)) string {
+	c := newCluster(t, "abc")
+	version := c.set("abc", value(largeData()))
+	x := c.write("a", core.GuardedWrite{If: core.IfVersion, Version: version, Value: value("x")})
+	c.Deliver(without[*core.Accept]("ab"))
+	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { return e.To == "c" })
+	c.nodes["c"].notePromise(0, c.nodes["c"].firstBallot()+1000)
+	y := c.write("c", core.GuardedWrite{If: core.IfVersion, Version: version, Value: value("y")})
+	c.Deliver(without[*core.Accept]("bc"))
+	between(c)
+	c.Deliver(func(e *core.Envelope) bool {
+		_, isPrepare := e.Msg.(*core.Prepare)
+		return among("ab")(e) && !isPrepare
+	})
+	if c.run("bc", time.Second); x.won() == y.won() {
+		return fmt.Sprintf("the writes end with %v and %v", x.Code, y.Code)
+	}
+	return ""
+}
+
+func largePromiseIgnored(t *testing.T) string { return competeForLarge(t, func(*cluster) {}) }
+
+func largePromiseVolatile(t *testing.T) string {
+	return competeForLarge(t, func(c *cluster) { c.restart("b") })
+}
+
+func TestEvenNumberOfOwnersStoresItsPromises(t *testing.T) {
+	c := newCluster(t, "abcd")
+	c.set("abcd", value(largeData()))
+	c.write("a", core.GuardedWrite{})
+	if c.Deliver(without[*core.Accept]("abcd")); len(c.nodes["b"].largePromises) > 0 {
+		t.Error("an owner has a promise in memory, which a copy would miss")
+	}
+}
