@@ -269,5 +269,9 @@ func (r *Replica) CacheRecord(key string, value []byte) {
 	}
 	c.lends = true
 	c.fitPacked()
+	if len(value) > core.SmallGuardedBytes {
+		c.packed.share(key, value)
+		return
+	}
 	c.packed.put(key, value)
 }

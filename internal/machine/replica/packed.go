@@ -20,6 +20,10 @@ type packedCache struct {
 	reserved int              // the capacity of all segments
 	used     int              // the size of the slots in the index
 	credit   int              // bytes of segments that compact may read
+
+	// shared has the values of the records that were put with share. Their slots have only the key.
+	shared      map[uint64][]byte
+	sharedBytes int
 }
 
 // place is where a slot begins.
@@ -41,7 +45,7 @@ const (
 )
 
 func newPackedCache(limit int) packedCache {
-	return packedCache{limit: limit, index: make(map[uint64]place)}
+	return packedCache{limit: limit, index: make(map[uint64]place), shared: make(map[uint64][]byte)}
 }
 
 // slotAt returns the slot at the start of b.
@@ -60,7 +64,7 @@ func (s slot) fill(key string, value []byte) {
 }
 
 // size returns the memory in bytes, including that of slots that are no longer used.
-func (c *packedCache) size() int { return c.reserved + indexBytes*len(c.index) }
+func (c *packedCache) size() int { return c.reserved + c.sharedBytes + indexBytes*len(c.index) }
 
 // find returns the slot for a hash, or nil.
 func (c *packedCache) find(hash uint64) slot {
@@ -74,12 +78,40 @@ func (c *packedCache) find(hash uint64) slot {
 // has reports whether there is a record for the hash of a key.
 func (c *packedCache) has(key []byte) bool { return c.find(xxhash.Sum64(key)) != nil }
 
-// get returns a copy of a key's record, or nil.
+// get returns a key's record, or nil. It is a copy, unless the record was put with share.
 func (c *packedCache) get(key []byte) []byte {
-	if s := c.find(xxhash.Sum64(key)); s != nil && bytes.Equal(s.key(), key) {
-		return bytes.Clone(s.value())
+	hash := xxhash.Sum64(key)
+	s := c.find(hash)
+	if s == nil || !bytes.Equal(s.key(), key) {
+		return nil
 	}
-	return nil
+	if value, ok := c.shared[hash]; ok {
+		return value
+	}
+	return bytes.Clone(s.value())
+}
+
+// share is put for an immutable record that is too large to be copied for each read.
+func (c *packedCache) share(key string, value []byte) {
+	hash := xxhash.Sum64String(key)
+	if slotHeader+len(key)+cap(value) > c.limit/maxEntryShare {
+		c.free(hash)
+		return
+	}
+	c.put(key, nil)
+	if c.find(hash) != nil {
+		c.shared[hash] = value
+		c.sharedBytes += cap(value)
+		c.evict()
+	}
+}
+
+// unshare removes the shared value for a hash, if there is one.
+func (c *packedCache) unshare(hash uint64) {
+	if value, ok := c.shared[hash]; ok {
+		c.sharedBytes -= cap(value)
+		delete(c.shared, hash)
+	}
 }
 
 // put replaces the record of a key. If the new record is too large, the key has none afterwards.
@@ -89,6 +121,7 @@ func (c *packedCache) put(key string, value []byte) {
 		c.free(hash)
 		return
 	}
+	c.unshare(hash)
 	s := c.find(hash)
 	if len(s) < size {
 		c.free(hash)
@@ -101,7 +134,7 @@ func (c *packedCache) put(key string, value []byte) {
 // evict drops the oldest records until the size is within the limit.
 func (c *packedCache) evict() {
 	for c.size() > c.limit {
-		c.freeOldest(func(uint64, slot) {})
+		c.freeOldest(func(hash uint64, _ slot) { c.unshare(hash) })
 	}
 }
 
@@ -110,6 +143,7 @@ func (c *packedCache) remove(key string) { c.free(xxhash.Sum64String(key)) }
 // free removes the record for a hash, if there is one.
 func (c *packedCache) free(hash uint64) {
 	if s := c.find(hash); s != nil {
+		c.unshare(hash)
 		delete(c.index, hash)
 		c.used -= len(s)
 		c.compact(compactRatio * len(s))

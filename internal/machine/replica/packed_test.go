@@ -27,7 +27,10 @@ func TestPackedCacheIsNeverStale(t *testing.T) {
 			case 0:
 				c.remove(key)
 				delete(newest, key)
-			case 1, 2, 3:
+			case 1:
+				newest[key] = bytes.Repeat([]byte{byte(i)}, 1+rng.IntN(1<<rng.IntN(15)))
+				c.share(key, newest[key])
+			case 2, 3:
 				newest[key] = bytes.Repeat([]byte{byte(i)}, 1+rng.IntN(1<<rng.IntN(15)))
 				c.put(key, newest[key])
 			default:
@@ -35,7 +38,9 @@ func TestPackedCacheIsNeverStale(t *testing.T) {
 					t.Fatalf("limit %d, step %d: %s has an old value", limit, i, key)
 				} else if got != nil {
 					hits++
-					clear(got) // it is a copy
+					if _, isShared := c.shared[xxhash.Sum64String(key)]; !isShared {
+						clear(got) // it is a copy
+					}
 				}
 			}
 			if c.size() > limit {
@@ -45,6 +50,24 @@ func TestPackedCacheIsNeverStale(t *testing.T) {
 		if (hits > 0) != (limit > 0) {
 			t.Errorf("with a limit of %d bytes there were %d hits", limit, hits)
 		}
+	}
+}
+
+func TestSharedRecordIsNotCopied(t *testing.T) {
+	c, value := newPackedCache(1<<20), make([]byte, 100<<10)
+	for i := range 20 {
+		c.share(fmt.Sprint(i), value)
+	}
+	c.share("k", value)
+	if got := c.get([]byte("k")); len(got) != len(value) || &got[0] != &value[0] {
+		t.Error("the cache has not returned the record itself")
+	}
+	c.put("k", []byte("small"))
+	for i := range 20 {
+		c.remove(fmt.Sprint(i))
+	}
+	if c.sharedBytes != 0 || len(c.shared) != 0 {
+		t.Errorf("%d replaced records keep %d bytes", len(c.shared), c.sharedBytes)
 	}
 }
 
