@@ -410,6 +410,8 @@ func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Dura
 	case noResult:
 	case core.CodeTimeout:
 		q.failRead(now, 1, r)
+	case core.CodeSetTooLarge:
+		q.refuseJobsWith(failedKeys, onekey.TooLargeValues())
 	default:
 		pause = q.failJobsWith(now, failedKeys, r)
 	}
@@ -421,6 +423,17 @@ func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Dura
 	q.handover.closed = true
 	q.handOver()
 	return 0
+}
+
+// refuseJobsWith ends the jobs that have one of some keys with a reply. The others run again.
+func (q *Across) refuseJobsWith(keys []int, reply onekey.Reply) {
+	refused := q.queuesAt(keys)
+	affected, others := split(q.jobs, func(j *Job) bool { return j.usesAny(refused) })
+	for _, j := range affected {
+		j.reply = reply
+	}
+	q.jobs = slices.Concat(affected, others)
+	q.end(len(affected), Result{Result: core.NotExecuted(core.CodeOK)})
 }
 
 // failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.

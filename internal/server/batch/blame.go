@@ -12,7 +12,7 @@ import (
 type needs struct {
 	clock  bool // it sets an expiry, or the time of scripts
 	space  bool // a value grows
-	format bool // it writes a sorted set
+	format bool // it writes a sorted set or a large value
 }
 
 // add adds the needs of one change.
@@ -23,7 +23,7 @@ func (n *needs) add(before, after *core.GuardedValue) {
 	setsExpiry := after.Expires != 0 && after.Expires != before.Expires
 	n.clock = n.clock || setsExpiry || after.Time > before.Time
 	n.space = n.space || !before.Exists() || len(after.Data) > len(before.Data)
-	n.format = n.format || sortedset.Is(after.Type, after.Data)
+	n.format = n.format || sortedset.Is(after.Type, after.Data) || len(after.Data) > core.SmallGuardedBytes
 }
 
 // explains reports whether the job may be the reason why a shared request was refused with a code.

@@ -33,7 +33,6 @@ type request struct {
 
 // NewQueue returns the queue of a guarded key.
 func NewQueue(l Limits, database uint8, key core.Key, random *rand.Rand) *Queue {
-	l.MaxBytes = min(l.MaxBytes, core.MaxGuardedBytes)
 	return &Queue{backlog: backlog{limits: l, key: key, random: random}, database: database}
 }
 

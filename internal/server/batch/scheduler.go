@@ -35,7 +35,6 @@ type keyQueue struct {
 
 // NewScheduler returns the Scheduler of a node.
 func NewScheduler(l Limits, random *rand.Rand) *Scheduler {
-	l.MaxBytes = min(l.MaxBytes, core.MaxGuardedBytes)
 	return &Scheduler{limits: l, random: random, keys: map[name]*keyQueue{}}
 }
 

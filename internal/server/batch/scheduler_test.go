@@ -147,9 +147,26 @@ func TestFailedKeyFailsOnlyItsJobs(t *testing.T) {
 	}
 }
 
+func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		l.answer = func(key string, s *core.GuardedStep) core.Result {
+			if key == "large" && s.Kind == core.ReadStep {
+				return core.NotExecuted(core.CodeSetTooLarge)
+			}
+			return core.Result{}
+		}
+		l.run("incr", "a b", "a c", "a large", "a d")
+		for keys, want := range map[string]bool{"a b": false, "a c": false, "a large": true, "a d": false} {
+			if r := l.results[keys]; r.Code != core.CodeOK || r.Reply.Aborts != want {
+				t.Errorf("the job for %s ends with %v, %q", keys, r.Code, r.Reply.Data)
+			}
+		}
+	})
+}
+
 func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		largest := &core.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, core.MaxGuardedBytes)}
+		largest := &core.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, core.SmallGuardedBytes)}
 		l.answer = func(string, *core.GuardedStep) core.Result { return core.Result{Code: core.CodeOK, Guarded: largest} }
 		many := strings.Join(numbered("k%d", core.MaxTransactionKeys), " ")
 		l.run("strlen", many)

@@ -44,7 +44,7 @@ type Usage struct {
 	Database        uint8    `json:"redis_database"`
 	Commands        int      `json:"commands"`
 	LargestArgument int      `json:"largest_argument_bytes"`
-	LargestWrite    int      `json:"largest_write_bytes"` // what MaxValueBytes must allow in database 0
+	LargestWrite    int      `json:"largest_write_bytes"` // what MaxValueBytes must allow
 	UnseenScripts   int      `json:"unseen_scripts"`      // calls of EVALSHA whose source is not in the input
 	Targets         []Target `json:"targets"`
 }
@@ -147,7 +147,7 @@ func (k *Checker) try(c *seenCommand, u *Usage) {
 	c.ifOrdinary = k.ordinary.run(c, spec)
 	c.ifGuarded = k.guarded.run(c, spec)
 	if c.name != "publish" { // a message has a limit of its own
-		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite)
+		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite, k.guarded.largestValue())
 	}
 }
 
@@ -287,13 +287,11 @@ func (c *seenCommand) exceedsLimit() bool {
 
 // judgeData returns why a target that has a command would refuse its data.
 func (c *seenCommand) judgeData(t *Target) refusal.Reason {
-	mostBytes := id.MaxValueBytes
 	ofTrial := c.ifOrdinary
 	if t.Database != 0 {
-		mostBytes = core.MaxGuardedBytes
 		ofTrial = c.ifGuarded
 	}
-	tooLargeArgument := c.largest > mostBytes && c.name != "publish"
+	tooLargeArgument := c.largest > id.MaxValueBytes && c.name != "publish"
 	if tooLargeArgument || len(c.Args) > maxArgs || bytesOf(c.Args) > maxCommandBytes {
 		return refusal.TooLarge
 	}

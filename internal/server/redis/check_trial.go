@@ -33,6 +33,14 @@ func newGuardedTrial() *trial {
 	return &trial{env: onekey.Env{Now: now(), MaxBytes: core.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
+// largestValue returns the size of the largest value that the commands have left.
+func (t *trial) largestValue() (size int) {
+	for i := range t.values {
+		size = max(size, len(t.values[i].Data))
+	}
+	return size
+}
+
 // run executes a command, and returns which kind of limit it exceeds. spec is nil unless package onekey has the command.
 func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
 	writes := spec != nil && spec.Has(commands.Writes)

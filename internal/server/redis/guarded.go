@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
@@ -231,12 +230,6 @@ func (c *call) runForEachKey(spec *onekey.Spec, args [][]byte) {
 	switch spec.Name {
 	case "mset":
 		then = func(int, onekey.Reply) {}
-		for i := 2; i < len(args); i += 2 {
-			if len(args[i]) > core.MaxGuardedBytes {
-				c.failInvalid(rules.GuardedTooLarge())
-				return
-			}
-		}
 	case "mget":
 		if !c.reserve(core.OpGuardedGet, int64(c.keys)*onekey.ItemBytes) {
 			return

@@ -63,7 +63,7 @@ func TestOperatorSeesRefusals(t *testing.T) {
 // entry also stands for the following ones. "lua" begins a command of the script before it.
 func refusalCases() map[string][]string {
 	const noScripts = "EVAL needs_conditions"
-	half := strings.Repeat("v", core.MaxGuardedBytes/2+1)
+	half := strings.Repeat("v", core.SmallGuardedBytes/2+1)
 	return map[string][]string{
 		"GET a; MULTI; INCR a; PUBLISH a b; EXEC":                        {""},
 		"CLIENT MAINT_NOTIFICATIONS on; CLUSTER INFO; SET a; INCRBY a x": {""},
@@ -109,11 +109,11 @@ func refusalCases() map[string][]string {
 
 		"SADD members" + numbers(10_001):  {"SADD too_large"},
 		"ZADD scores" + numbers(20_002):   {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", "ZADD too_large"},
-		"SET large " + half + half:        {"", "", "SET too_large"},
-		"MSET x 1 large " + half + half:   {"", "", "MSET too_large"},
-		"HSET h a " + half + " b " + half: {"", "", "HSET too_large"},
+		"SET large " + half + half:        {""},
+		"MSET x 1 large " + half + half:   {""},
+		"HSET h a " + half + " b " + half: {""},
 
-		"MULTI; HSET g a " + half + "; HSET g b " + half + "; EXEC":            {"", "", "HSET too_large"},
+		"MULTI; HSET g a " + half + "; HSET g b " + half + "; EXEC":            {""},
 		"EVAL redis.pcall('setrange','r',2e6,1) 1 r; lua setrange r 2000000 1": {noScripts, "SETRANGE needs_guarded_keys", "SETRANGE too_large"},
 
 		"EVAL return 300" + strings.ReplaceAll(numbers(300), " ", " "+half[:2000]): {noScripts, "", "EVAL limit"},
@@ -165,7 +165,7 @@ func predict(commands string) []redis.Target {
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
 	long.Only(t)
-	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * core.MaxGuardedBytes } // as the checker advises
+	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * core.SmallGuardedBytes } // as the checker advises
 	nodes := map[bool]*dynamo.Node{false: startNode(t, largeValues), true: startNode(t, func(c *dynamo.Config) {
 		largeValues(c)
 		localConditions(c)

@@ -66,7 +66,7 @@ func (k *key) result(before core.GuardedValue, r Reply) (core.GuardedValue, Repl
 }
 
 func (k *key) tooLarge() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of a guarded key", k.MaxBytes))
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)", k.MaxBytes))
 }
 
 // onString returns a handler for keys that are strings or missing.

@@ -11,7 +11,7 @@ import (
 )
 
 // MaxValuesBytes limits the values of all keys of a transaction or script together.
-const MaxValuesBytes = 4 << 20
+const MaxValuesBytes = core.MaxTransactionBytes
 
 // Values has the keys of a transaction or script while it runs.
 type Values []Value

@@ -48,7 +48,7 @@ func (r Reason) Info() Info {
 		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + UseGuarded},
 		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as loadstring" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
-		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or for a value in database 0 raise --max-value-bytes"},
+		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or raise --max-value-bytes"},
 		ClusterMode:     {"cluster_mode", "nothing", "the client asks for the nodes of a Redis Cluster; turn its cluster mode off, unless it only tests for that mode"},
 		Limit:           {"limit", "nothing", "the command exceeds a limit of size, time or number of keys" + noHelp},
 		Upgrade:         {"upgrade", "upgrade", "a member may run a release that lacks this; upgrade all nodes"},
