@@ -116,7 +116,7 @@ type Config struct {
 	// Time that a peer has to answer before the next one is asked, at least 1ms and at most
 	// RequestTimeout (default 300ms).
 	PeerTimeout time.Duration
-	// Maximum value size, in bytes, between 1 and 16777216 (default 1048576).
+	// Maximum size of an ordinary or guarded value, in bytes, between 1 and 16777216 (default 1048576).
 	MaxValueBytes int
 	// Maximum client connections, between 1 and 100000, or 0 (as many as the open file limit
 	// allows).

@@ -85,7 +85,7 @@ func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, 
 	return guardedValueOf(r), nil
 }
 
-// Put stores a value of at most 1 MiB and returns its version. With [IfMissing], [IfExists] or [IfVersion] it fails with
+// Put stores a value, up to the node's MaxValueBytes, and returns its version. With [IfMissing], [IfExists] or [IfVersion] it fails with
 // [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value expires only
 // with [WithTTL] or [WithExpires].
 func (g *Guarded) Put(ctx context.Context, value []byte, options ...Option) (version uint64, err error) {

@@ -143,7 +143,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 		wantError(t, errorOf(keysOf(s.GuardedKeys(ctx, "", store.WithR(1)))), store.ErrInvalidRequest, "do not apply to guarded keys")
 		wantError(t, errorOf(s.Guarded("").Get(ctx)), store.ErrInvalidRequest, "the key is empty")
 		wantError(t, errorOf(g.Put(ctx, nil, store.WithExpires(time.Unix(5, 0)))), store.ErrInvalidRequest, "which is in the past")
-		largest := bytes.Repeat([]byte("v"), core.MaxGuardedBytes)
+		largest := bytes.Repeat([]byte("v"), core.SmallGuardedBytes)
 		wantError(t, errorOf(g.Put(ctx, append(largest, 'v'))), store.ErrTooLarge)
 		wantGuarded(t, g, string(largest), must(g.Put(ctx, largest))(t))
 	})

@@ -104,7 +104,7 @@ func requests() []Setting {
 		setting("PeerTimeout", "peer-timeout", 300*time.Millisecond, atLeast(rules.MinTimeout),
 			"time that a peer has to answer before the next one is asked, %s and at most RequestTimeout"),
 		setting("MaxValueBytes", "max-value-bytes", id.DefaultMaxValueBytes, between(1, id.MaxValueBytes),
-			"maximum value size, in bytes, %s"),
+			"maximum size of an ordinary or guarded value, in bytes, %s"),
 		setting("MaxConnections", "max-connections", 0, orZero("as many as the open file limit allows", between(1, mux.MaxClients)),
 			"maximum client connections, %s"),
 		setting("IdleTimeout", "idle-timeout", DefaultIdleTimeout, orZero(format(DefaultIdleTimeout), between(time.Second, day)),

@@ -64,7 +64,7 @@ func TestRefusedGuardedCalls(t *testing.T) {
 		"has a version":             {Key: key, Condition: &dynamov1.Condition{Version: 5}},
 		"only allowed in a stream":  {Key: key, Condition: &dynamov1.Condition{ReturnPresent: true}},
 		"which is in the past":      {Key: key, Expires: 1},
-		"the value has more than":   {Key: key, Value: make([]byte, core.MaxGuardedBytes+1)},
+		"the value has more than":   {Key: key, Value: make([]byte, core.SmallGuardedBytes+1)},
 	} {
 		_, err := to.guarded.Put(t.Context(), m)
 		code, detail := failureOf(t, err)

@@ -177,8 +177,8 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 		}
 		return err
 	})
-	if r.ContentLength > core.MaxGuardedBytes {
-		err = cmp.Or(err, rules.GuardedTooLarge())
+	if r.ContentLength > int64(s.Limits.MaxValueBytes) {
+		err = cmp.Or(err, s.Limits.TooLarge())
 	}
 	return cmp.Or(err, refuseOrdinaryHeaders(r.Header))
 }

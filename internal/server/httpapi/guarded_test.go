@@ -122,7 +122,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 			t.Errorf("%s: status %d, %s; want %s", c.request, w.Code, w.Body, text)
 		}
 	}
-	w := call(t, new(fake), http.MethodPut, "/v1/guarded/k", strings.Repeat("v", core.MaxGuardedBytes+1))
+	w := call(t, new(fake), http.MethodPut, "/v1/guarded/k", strings.Repeat("v", core.SmallGuardedBytes+1))
 	wantStatus(t, w, http.StatusRequestEntityTooLarge)
 }
 

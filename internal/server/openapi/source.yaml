@@ -423,7 +423,7 @@ paths:
         Without a condition the write always succeeds. After the outcome `unknown`, read the key, and do not let a proxy repeat
         the write.
       parameters: [*lifetime, *guarded]
-      requestBody: {description: 'The value, of at most 1 MiB.', content: *bytes}
+      requestBody: {description: 'The value. By default it can have 1 MiB.', content: *bytes}
       responses: &guardedWritten
         <<: *writeErrors
         204: {description: 'The write has won, and has this version.', headers: [ETag]}

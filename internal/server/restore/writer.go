@@ -218,9 +218,10 @@ func liveValues(r *backup.Record, now int64) []backup.Value {
 // tokens keep growing. If a client writes the key meanwhile, its value stays.
 func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *rules.Refused) {
 	value, stored := r.Values[0].Guarded(), new(core.GuardedValue)
+	limit := max(w.Limits.MaxValueBytes, core.SmallGuardedBytes) // each release restores small values, whatever its setting
 	switch {
-	case len(value.Data) > core.MaxGuardedBytes:
-		return 0, &rules.Refused{Code: core.CodeTooLarge, Message: rules.GuardedTooLarge().Error()}
+	case len(value.Data) > limit:
+		return 0, w.tooLarge(len(value.Data))
 	case r.Digest > core.MaxRestoredVersion:
 		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
 	}
@@ -242,7 +243,7 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 	write := rules.IfVersion(stored.Version)
 	write.Value, write.Above = value, r.Digest
 	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database, Write: write}}
-	return fateOf(core.OpGuardedWrite, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
+	return fateOf(core.OpGuardedWrite, rules.AsValue(put, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))))
 }
 
 // fateOf returns what the result of a write means for its key.
@@ -272,10 +273,15 @@ func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 	}
 	for i := range values {
 		if values[i].Type == types.None && len(values[i].Data) > w.Limits.MaxValueBytes {
-			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), w.Limits.MaxValueBytes)}
+			return w.tooLarge(len(values[i].Data))
 		}
 	}
 	return nil
+}
+
+// tooLarge returns the error for a value above the node's limit.
+func (w *Writer) tooLarge(size int) *rules.Refused {
+	return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", size, w.Limits.MaxValueBytes)}
 }
 
 // sameValues reports whether two lists have the same values, in any order.

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -47,25 +46,21 @@ func SetGuardedValue(w *core.GuardedWrite, data []byte, l contract.Lifetime, now
 func IsReadable(v *core.GuardedValue) bool { return v.Type == types.None || v.Type == types.Value }
 
 // AsValue returns the result of a request as clients other than those for Redis get it: a read of a guarded set or map
-// has CodeWrongType.
+// has CodeWrongType, and a value that is too large for an older member has CodeTooLarge.
 func AsValue(q *core.Request, r core.Result) core.Result {
 	if q.Op == core.OpGuardedGet && !q.Options.OnlyExpiry && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
 		r.Code = core.CodeWrongType
 	}
+	if r.LargeValue {
+		// The older members answer with this code too, after which the cache backends of our clients skip the value.
+		r.Code = core.CodeTooLarge
+	}
 	return r
 }
 
-// GuardedTooLarge returns the *Refused for a value above the limit of guarded keys.
-func GuardedTooLarge() error {
-	return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, the limit of a guarded key", core.MaxGuardedBytes)}
-}
-
-// checkGuarded refuses a large value and a context.
+// checkGuarded refuses a context.
 func checkGuarded(q *core.Request) error {
-	switch {
-	case q.Size() > core.MaxGuardedBytes:
-		return GuardedTooLarge()
-	case q.HasContext:
+	if q.HasContext {
 		return Invalidf("contexts do not apply to guarded keys, which have no siblings; use a condition with a version")
 	}
 	return nil

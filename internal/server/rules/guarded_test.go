@@ -128,8 +128,16 @@ func TestExplainGuarded(t *testing.T) {
 	}
 }
 
+func TestLargeValueNamesTheUpgrade(t *testing.T) {
+	put := &core.Request{Op: core.OpGuardedWrite}
+	r := AsValue(put, core.Result{Code: core.CodeUnsupported, Outcome: core.NotWritten, LargeValue: true})
+	if text := Explain(put.Op, r); r.Code != core.CodeTooLarge || !strings.Contains(text, "1048576") || !strings.Contains(text, "upgrade all nodes") {
+		t.Errorf("%v: %s", r.Code, text)
+	}
+}
+
 func TestGuardedRequestsHaveNoOptions(t *testing.T) {
-	limits := Limits{Replicas: func() int { return 3 }, MaxValueBytes: 4 * core.MaxGuardedBytes}
+	limits := Limits{Replicas: func() int { return 3 }, MaxValueBytes: 4 * core.SmallGuardedBytes}
 	for _, o := range []core.Options{
 		{R: 1}, {W: 2}, {Quorum: core.QuorumStrict}, {Repair: core.RepairBlocking}, {Overwrite: true}, {WriteID: version.WriteID{1}},
 	} {
@@ -138,7 +146,7 @@ func TestGuardedRequestsHaveNoOptions(t *testing.T) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	for size, allowed := range map[int]bool{core.MaxGuardedBytes: true, core.MaxGuardedBytes + 1: false} {
+	for size, allowed := range map[int]bool{limits.MaxValueBytes: true, limits.MaxValueBytes + 1: false} {
 		g := &core.Guarded{Write: core.GuardedWrite{Value: core.GuardedValue{Type: types.Value, Data: make([]byte, size)}}}
 		if err := limits.Check(&core.Request{Op: core.OpGuardedWrite, Guarded: g}); (err == nil) != allowed {
 			t.Errorf("%d bytes: %v", size, err)
