@@ -68,6 +68,9 @@ func (c formatChecker) checkReads(p *process, f core.Format, what any) {
 
 // formatOf returns the format that has added a request between nodes, or 0 if release 0.2 has it.
 func formatOf(m core.Message) core.Format {
+	if needsLargeValues(m) {
+		return core.FormatLargeValues
+	}
 	if needsSummaries(m) {
 		return core.FormatSummaries
 	}

@@ -22,6 +22,7 @@ type GuardedPlan struct {
 	Resizes []time.Duration
 	// CacheLimits are the usual limits of the nodes; see WithCaches.
 	CacheLimits core.CacheLimits
+	LargeValues bool // see WithLargeValues
 }
 
 // GuardedStats counts what has happened to guarded keys.
@@ -39,6 +40,7 @@ type GuardedStats struct {
 	Evictions                 uint64 // versions that an owner has tried to evict
 	Delayed                   uint64 // forwarded writes that were slowed down
 	Incidents                 uint64 // that proposals have triggered
+	LargeValues               LargeValueStats
 	Redis                     RedisStats
 	Work                      core.GuardedCounters
 }
@@ -47,10 +49,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; large values %+v",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
-		s.Evictions, s.Delayed, s.Incidents)
+		s.Evictions, s.Delayed, s.Incidents, s.LargeValues)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -95,6 +97,7 @@ type guardedRun struct {
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	disks   guardedDisks
+	large   largeValues
 	votes   *voteChecker
 
 	disruptor disruptor
@@ -141,6 +144,7 @@ type guardedCall struct {
 	lifetime        time.Duration // from which the node computes Expires
 	node            *process
 	gen             uint32
+	agreed          core.Format // by the shard that has taken the request
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
 	onlyExpiry      bool          // the write keeps the value
@@ -155,6 +159,7 @@ type guardedCall struct {
 
 func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
+	g.large = newLargeValues(w)
 	g.evictions = map[string][]eviction{}
 	g.votes = newVoteChecker(w.facts)
 	g.disruptor.w = w
@@ -303,6 +308,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 			Req: core.ReqID(number), Op: call.op, Key: call.key.name, Guarded: &core.Guarded{Database: call.key.database, Write: call.write},
 			Options: core.Options{OnlyExpiry: call.onlyExpiry}, Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
 		}
+		g.large.pad(&q.Guarded.Write.Value, call.key == g.lock)
 		if call.op == core.OpGuardedList {
 			q.Range, q.List = &core.Range{First: q.Key.Position()}, &core.ListOptions{Data: true}
 		}
@@ -320,6 +326,9 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	q.Connection = g.w.connectionOf(q.Req)
+	if l.view != nil {
+		call.agreed = l.view.Agreed
+	}
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
 		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
@@ -332,6 +341,7 @@ func (g *guardedRun) observe(e event) {
 		g.noteEviction(e)
 		g.votes.noteSend(e)
 		g.disruptor.noteSend(e)
+		g.stats.LargeValues.count(e.envelope.Msg)
 	}
 }
 
@@ -394,6 +404,7 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 	if call.answered {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
 	}
+	g.large.handleReply(p, call, r)
 	call.answered, call.failed = true, r.Result.Guarded == nil
 	w.trace.printf(w.now, "%v answers guarded request %d for %v: %v %v %+v", p.id, uint64(r.Request.Req), r.Request.Key, r.Result.Code, r.Result.Outcome, r.Result.Guarded)
 	if page := r.Result.GuardedPage; page != nil {

@@ -193,6 +193,9 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	}) {
 		return
 	}
+	if r.LargeValue { // largeValues.checkOutcome judges it
+		return
+	}
 	if g.stats.Undisturbed++; r.Guarded == nil && r.GuardedPage == nil {
 		w.verify(func() {
 			if !w.mayRefuseByClock(r.Code, call.began, working) {

@@ -114,7 +114,7 @@ func payload(m core.Message) int {
 	case *core.Slice:
 		return sizeOfSets(m.Items)
 	}
-	return 0
+	return largeValueBytes(m)
 }
 
 func sizeOfSets(items []core.Item) (size int) {

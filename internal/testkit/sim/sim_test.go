@@ -36,6 +36,7 @@ var (
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
 	cachesFlag       = flag.Bool("sim.caches", false, "whether all clusters of TestSeed and TestHours have guarded keys, and evict some")
 	disruptionsFlag  = flag.Bool("sim.disruptions", false, "like -sim.guarded, and proposals trigger faults in all clusters that have only guarded keys")
+	largeValuesFlag  = flag.Bool("sim.largevalues", false, "whether all clusters of TestSeed and TestHours have guarded keys, some with large values")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	absenteesFlag    = flag.Bool("sim.absentees", false, "whether new disks join through outdated members in all clusters of TestSeed and TestHours that allow it")
@@ -114,7 +115,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*restoresFlag, 0.15, plan.WithRestores},
 		{sim.RowsInScenarios, 0.15, plan.WithRows},
 		{*damageFlag, 0, plan.WithDamage},
-		{*guardedFlag || *cachesFlag || *disruptionsFlag, 0.15, plan.WithGuarded},
+		{*guardedFlag || *cachesFlag || *disruptionsFlag || *largeValuesFlag, 0.15, plan.WithGuarded},
 		{*applicationsFlag, 0.5, plan.WithApplications},
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
@@ -123,6 +124,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*oldPairsFlag, 0.3, plan.WithOldPairs},
 		{*cachesFlag, 0.5, plan.WithCaches},
 		{*disruptionsFlag, 0.7, plan.WithDisruptions},
+		{*largeValuesFlag, 0.5, plan.WithLargeValues},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()

@@ -132,7 +132,7 @@ func inputText(in input) string {
 	switch in := in.(type) {
 	case *core.Request:
 		if in.Guarded != nil {
-			return fmt.Sprintf("Submit %v %d/%s req %d %+v", in.Op, in.Guarded.Database, in.Key, uint64(in.Req), in.Guarded.Write)
+			return fmt.Sprintf("Submit %v %d/%s req %d %+v", in.Op, in.Guarded.Database, in.Key, uint64(in.Req), shortened(&in.Guarded.Write))
 		}
 		return fmt.Sprintf("Submit %v %s req %d context %v overwrite %v R=%d W=%d id %v blocking %v",
 			in.Op, in.Key, uint64(in.Req), in.Context, in.Options.Overwrite, in.Options.R, in.Options.W, in.Options.WriteID, in.Options.Repair == core.RepairBlocking)
@@ -159,6 +159,9 @@ func envelopeText(e *core.Envelope) string {
 	return b.String()
 }
 
+// tracedBytes is how much of a guarded value the text shows.
+const tracedBytes = 64
+
 // shortened returns what the text shows of a field of a message. Of data and hashes it shows only the length.
 func shortened(field any) any {
 	switch v := field.(type) {
@@ -172,6 +175,13 @@ func shortened(field any) any {
 		return fmt.Sprintf("(%d), done %v", len(v.Items), v.Done)
 	case []byte, []core.Item, []core.TreeHash, []core.KeyHash, []core.AcceptedState:
 		return fmt.Sprintf("(%d)", reflect.ValueOf(v).Len())
+	case core.GuardedValue:
+		v.Data = v.Data[:min(len(v.Data), tracedBytes)]
+		return v
+	case *core.GuardedWrite:
+		short := *v
+		short.Value.Data = v.Value.Data[:min(len(v.Value.Data), tracedBytes)]
+		return short
 	case *types.Update:
 		return v.Type
 	case core.ListOptions: // without the address of Rows, which differs between runs
