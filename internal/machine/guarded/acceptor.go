@@ -180,6 +180,9 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
+		if isLarge(len(q.State)) {
+			m.noteBusy(now)
+		}
 		promised := v.highest()
 		m.noteHold(now, q.Key, &v.record, next.hold)
 		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)

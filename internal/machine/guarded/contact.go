@@ -22,11 +22,12 @@ type contact struct {
 	node   id.Node
 	key    core.GuardedKey // for pings
 
-	silent  bool          // it has missed a ping, and has not answered since
-	heard   bool          // it has answered something since the latest ping was sent
-	avoided time.Duration // Mono until which requests ask other nodes first
-	late    bool          // a read has waited for it in vain, and it has not answered since
-	full    bool          // its latest answer about its disk says that it has no space
+	silent     bool          // it has missed a ping, and has not answered since
+	heard      bool          // it has answered something since the latest ping was sent
+	avoided    time.Duration // Mono until which requests ask other nodes first
+	graceUntil time.Duration // Mono until which it may answer the ping while the nodes handle large values
+	late       bool          // a read has waited for it in vain, and it has not answered since
+	full       bool          // its latest answer about its disk says that it has no space
 
 	start   uint64 // of the process whose clock was read
 	clock   remoteclock.Reading
@@ -73,6 +74,7 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 	}
 	c.key = key
 	c.heard = false
+	c.graceUntil = now.Mono + busyPingFactor*m.config.PeerTimeout
 	m.start(c)
 	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: longAgo}, out)
 	m.wakeAt(&c.ticket, now.Mono+m.config.PeerTimeout+2*peer.Trip)
@@ -131,6 +133,7 @@ func (c *contact) endPing() (waiting []*request) {
 // sendFailed lets the waiting requests go on. The next ping follows when this one has timed out.
 func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
 	due := c.due
+	c.graceUntil = 0
 	waiting := c.endPing()
 	c.m.start(c)
 	c.m.wakeAt(&c.ticket, due)
@@ -142,6 +145,12 @@ func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
 
 // wake ends the rounds that have no majority without the peer. It pings again until the peer answers or is dead.
 func (c *contact) wake(now core.Now, out *core.Out) {
+	if now.Mono < min(c.graceUntil, c.m.busyUntil) {
+		// All owners copy and store a large value at the same time, which can stall each of them on a loaded machine. If they
+		// counted as silent, the requests for all keys would fail for lack of a majority.
+		c.m.wakeAt(&c.ticket, c.graceUntil)
+		return
+	}
 	m, waiting := c.m, c.endPing()
 	peer, member := m.view.Peer(c.node)
 	running := member && peer.Status != core.Dead

@@ -13,6 +13,12 @@ import (
 // So the peer first sends a Postponed, which overtakes the value. The node then waits for the transfer, and pings the peer meanwhile,
 // so that it notices a failure as soon as with a small value.
 
+// While a shard handles large values and for busyFor afterwards, a peer has busyPingFactor times as long to answer a ping.
+const (
+	busyFor        = 2 * time.Second
+	busyPingFactor = 3
+)
+
 // postponable is a task that can wait longer for a peer's answer.
 type postponable interface {
 	postpone(now core.Now, from id.Node, bytes int, out *core.Out)
@@ -20,6 +26,9 @@ type postponable interface {
 
 // isLarge reports whether a value or a state of so many bytes is large.
 func isLarge(bytes int) bool { return bytes > core.SmallGuardedBytes }
+
+// noteBusy notes that this node and its peers handle a large value.
+func (m *Machine) noteBusy(now core.Now) { m.busyUntil = now.Mono + busyFor }
 
 // bytesIn returns the size of the values and states in an answer.
 func bytesIn(answer core.Message) (bytes int) {
@@ -51,6 +60,7 @@ type transfer struct {
 
 // awaitTransfer lets the request wait for the node that it has asked last until a Mono, unless that node fails.
 func (r *request) awaitTransfer(now core.Now, c *contact, until time.Duration) {
+	r.m.noteBusy(now)
 	r.transfer = transfer{until: max(r.transfer.until, until), start: c.start}
 	r.m.wakeAt(&r.ticket, min(now.Mono+minPatience, r.transfer.until, r.Deadline))
 }
@@ -84,6 +94,7 @@ func (r *rounds) awaitAnswers(now core.Now, bytes, tries int, out *core.Out) {
 		m.wakeAt(&r.ticket, now.Mono+m.timeFor(&r.poll, bytes, tries))
 		return
 	}
+	m.noteBusy(now)
 	r.transferBytes = bytes
 	r.transferUntil = max(r.transferUntil, now.Mono+m.timeFor(&r.poll, bytes, tries))
 	m.wakeAt(&r.ticket, now.Mono+m.config.PeerTimeout)

@@ -96,6 +96,15 @@ func TestLargeWriteLeavesAFailedProposer(t *testing.T) {
 	}
 }
 
+func TestOwnersMayStallForALargeValue(t *testing.T) {
+	c, first, _, _ := newLedCluster(t)
+	x := c.write(id.Node(first), core.GuardedWrite{Value: value(largeData())})
+	c.run(first, busyPingFactor*peerTimeout)
+	if c.run("abc", 0); !x.won() {
+		t.Errorf("the write ends with %v", x.Code)
+	}
+}
+
 func TestRoundWaitsForAMissedLargeValue(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value(largeData()))

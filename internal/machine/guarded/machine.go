@@ -68,10 +68,11 @@ type Machine struct {
 	pool   *admission.SlotPool
 	rng    *rand.Rand
 
-	tasks    map[core.ReqID]task
-	timers   timers
-	sender   peercall.Sender
-	contacts map[id.Node]*contact
+	tasks     map[core.ReqID]task
+	timers    timers
+	sender    peercall.Sender
+	contacts  map[id.Node]*contact
+	busyUntil time.Duration // Mono; see noteBusy
 
 	// The requests of this node's clients.
 	limiter *admission.RequestLimiter[*request]

@@ -660,6 +660,7 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 		r.waitedInVain(now)
 		r.begin(now, true, out)
 	case r.awaitsTransfer(now):
+		r.m.noteBusy(now)
 		r.pingAwaited(now, out)
 		r.m.wakeAt(&r.ticket, min(now.Mono+r.m.config.PeerTimeout, r.transferUntil))
 	case r.has(spare):
