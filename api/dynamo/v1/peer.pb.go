@@ -5645,9 +5645,13 @@ type Accept struct {
 	// First is 0 except in a short round, which also asks for the promise of the ballots from first on.
 	// Its state follows from the one with the ballot base, whose value has expired at the sender if
 	// expired is set. From format 21 on.
-	First         uint64 `protobuf:"varint,8,opt,name=first,proto3" json:"first,omitempty"`
-	Base          uint64 `protobuf:"varint,9,opt,name=base,proto3" json:"base,omitempty"`
-	Expired       bool   `protobuf:"varint,10,opt,name=expired,proto3" json:"expired,omitempty"`
+	First   uint64 `protobuf:"varint,8,opt,name=first,proto3" json:"first,omitempty"`
+	Base    uint64 `protobuf:"varint,9,opt,name=base,proto3" json:"base,omitempty"`
+	Expired bool   `protobuf:"varint,10,opt,name=expired,proto3" json:"expired,omitempty"`
+	// Data_of, unless it is 0, says that state lacks its data. That is the data of the write which the
+	// receiver's process data_start has forwarded with this request ID. It needs format 21.
+	DataOf        uint64 `protobuf:"fixed64,11,opt,name=data_of,json=dataOf,proto3" json:"data_of,omitempty"`
+	DataStart     uint64 `protobuf:"fixed64,12,opt,name=data_start,json=dataStart,proto3" json:"data_start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5750,6 +5754,20 @@ func (x *Accept) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *Accept) GetDataOf() uint64 {
+	if x != nil {
+		return x.DataOf
+	}
+	return 0
+}
+
+func (x *Accept) GetDataStart() uint64 {
+	if x != nil {
+		return x.DataStart
+	}
+	return 0
 }
 
 // Accepted answers an Accept.
@@ -8119,7 +8137,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x10\n" +
 	"\x03age\x18\x06 \x01(\x04R\x03age\x12\x14\n" +
 	"\x05lived\x18\a \x01(\x04R\x05lived\x12\x12\n" +
-	"\x04full\x18\b \x01(\bR\x04full\"\x8d\x02\n" +
+	"\x04full\x18\b \x01(\bR\x04full\"\xc5\x02\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8131,7 +8149,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\b \x01(\x04R\x05first\x12\x12\n" +
 	"\x04base\x18\t \x01(\x04R\x04base\x12\x18\n" +
 	"\aexpired\x18\n" +
-	" \x01(\bR\aexpired\"j\n" +
+	" \x01(\bR\aexpired\x12\x17\n" +
+	"\adata_of\x18\v \x01(\x06R\x06dataOf\x12\x1d\n" +
+	"\n" +
+	"data_start\x18\f \x01(\x06R\tdataStart\"j\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +

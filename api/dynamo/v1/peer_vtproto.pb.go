@@ -5093,6 +5093,18 @@ func (m *Accept) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DataStart != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.DataStart))
+		i--
+		dAtA[i] = 0x61
+	}
+	if m.DataOf != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.DataOf))
+		i--
+		dAtA[i] = 0x59
+	}
 	if m.Expired {
 		i--
 		if m.Expired {
@@ -9089,6 +9101,12 @@ func (m *Accept) SizeVT() (n int) {
 	}
 	if m.Expired {
 		n += 2
+	}
+	if m.DataOf != 0 {
+		n += 9
+	}
+	if m.DataStart != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -21242,6 +21260,26 @@ func (m *Accept) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Expired = bool(v != 0)
+		case 11:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DataOf", wireType)
+			}
+			m.DataOf = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.DataOf = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 12:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DataStart", wireType)
+			}
+			m.DataStart = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.DataStart = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -170,9 +170,10 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	if !votes {
 		return
 	}
+	q, isComplete := m.completed(q)
 	next, err := decodeState(q.State)
 	switch {
-	case err != nil || q.Ballot == 0:
+	case !isComplete || err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest(), q.First != 0 && !m.agreesWithShortRound(now, q, &v):
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)

@@ -171,3 +171,50 @@ func (r *request) endCheck(now core.Now, present *core.GuardedValue, out *core.O
 	r.m.start(next)
 	next.askNext(now, out)
 }
+
+// askOwners sends a question to the voters that are spare. An owner that has forwarded a large write does not get its value back.
+func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
+	accept, isAccept := question.(*core.Accept)
+	if p := r.writerOfLargeValue(); isAccept && p != nil {
+		if v := r.find(p.from.From); v != nil && v.answer == spare {
+			withoutValue := *accept
+			withoutValue.State = accept.State[:len(accept.State)-len(r.next.value.Data)]
+			withoutValue.DataOf, withoutValue.DataStart = p.from.Req, p.start
+			r.m.askVoter(now, &r.ticket, &r.poll, v, &withoutValue, out)
+		}
+	}
+	r.m.askSpares(now, &r.ticket, &r.poll, question, out)
+}
+
+// writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
+func (r *rounds) writerOfLargeValue() *proposal {
+	data := r.next.value.Data
+	isRepeat := r.tries > 0 || r.short.failed // the peer may have refused the round, because its request has ended
+	if !isLarge(len(data)) || isRepeat {
+		return nil
+	}
+	for _, p := range r.running {
+		if p.from != nil && p.Write != nil && len(p.Write.Value.Data) == len(data) && &p.Write.Value.Data[0] == &data[0] {
+			return p
+		}
+	}
+	return nil
+}
+
+// completed returns an Accept with the data that it has left out. ok is false if this node no longer has the request with that data.
+func (m *Machine) completed(q *core.Accept) (_ *core.Accept, ok bool) {
+	if q.DataOf == 0 {
+		return q, true
+	}
+	if q.DataStart != m.config.Start {
+		// A request of this process may have the same ID. Its value would be stored under the ballot of another one.
+		return q, false
+	}
+	r, ok := m.tasks[q.DataOf].(*request)
+	if !ok || r.key.Compare(q.Key) != 0 {
+		return q, false
+	}
+	whole := *q
+	whole.State = slices.Concat(q.State, r.Guarded.Write.Value.Data)
+	return &whole, true
+}

@@ -96,6 +96,29 @@ func TestLargeWriteLeavesAFailedProposer(t *testing.T) {
 	}
 }
 
+func TestForwardedValueIsNotSentBack(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		c, first, second, third := newLedCluster(t)
+		c.trust(second)
+		x := c.write(id.Node(second), core.GuardedWrite{Value: value(largeData())})
+		c.Deliver(without[*core.Accept](first + second))
+		for _, e := range c.Queue {
+			if q, ok := e.Msg.(*core.Accept); ok && isLarge(len(q.State)) != (string(e.To) == third) {
+				t.Errorf("%v gets a state of %d bytes", e.To, len(q.State))
+			}
+		}
+		if restarts {
+			c.restart(id.Node(second))
+		}
+		if c.run(first+second, 2*time.Second); !restarts && !x.won() {
+			t.Errorf("the write ends with %v", x.Code)
+		}
+		if c.run("abc", time.Second); c.read(second+third) != largeData() {
+			t.Errorf("restarted %v: a read does not show the value", restarts)
+		}
+	}
+}
+
 func TestOwnersMayStallForALargeValue(t *testing.T) {
 	c, first, _, _ := newLedCluster(t)
 	x := c.write(id.Node(first), core.GuardedWrite{Value: value(largeData())})

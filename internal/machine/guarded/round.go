@@ -303,7 +303,7 @@ func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.O
 	m := r.m
 	m.start(r)
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
-	m.askSpares(now, &r.ticket, &r.poll, question, out)
+	r.askOwners(now, question, out)
 	r.awaitAnswers(now, bytes, r.tries, out)
 	r.settle(now, out)
 }

@@ -119,7 +119,7 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	r.short.question = question
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
-	m.askSpares(now, &r.ticket, &r.poll, question, out)
+	r.askOwners(now, question, out)
 	r.awaitAnswers(now, len(question.State), 0, out)
 	r.followShort(now, out)
 	r.settle(now, out)

@@ -104,6 +104,11 @@ type (
 		// value is over by the sender's age.
 		First, Base Ballot
 		Expired     bool
+
+		// DataOf, unless it is 0, says that State lacks its data. That is the data of the write which the receiver's process DataStart
+		// has forwarded with this request ID. It needs FormatLargeValues.
+		DataOf    ReqID
+		DataStart uint64
 	}
 	// Accepted answers an Accept.
 	Accepted struct {

@@ -155,6 +155,9 @@ func largeValueBytes(m core.Message) (size int) {
 
 // needsLargeValues reports whether a message needs core.FormatLargeValues.
 func needsLargeValues(m core.Message) bool {
+	if accept, ok := m.(*core.Accept); ok && accept.DataOf != 0 {
+		return true
+	}
 	_, isPostponed := m.(*core.Postponed)
 	return isPostponed || largeValueBytes(m) > 0
 }

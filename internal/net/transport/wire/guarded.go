@@ -48,7 +48,7 @@ func guardedSize(m core.Message) int {
 	case *core.Prepared:
 		return fixedBytes + 2*flagBytes + 4*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 2*flagBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 2*flagBytes + 2*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return fixedBytes + flagBytes + 2*varintBytes
 	case *core.Erase:
@@ -95,6 +95,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
+			DataOf: uint64(m.DataOf), DataStart: m.DataStart,
 		}}
 	case *core.Accepted:
 		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
@@ -305,6 +306,7 @@ func accept(in *dynamov1.Accept) (core.Message, error) {
 	out := &core.Accept{
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
+		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart,
 	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
 }

@@ -114,7 +114,7 @@ func guardedSamples() []core.Message {
 		&core.Postponed{Bytes: 1},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},
-		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true},
+		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
