@@ -128,6 +128,18 @@ func TestOwnersMayStallForALargeValue(t *testing.T) {
 	}
 }
 
+func TestRequestsStayAtAProposerThatALargeValueStalls(t *testing.T) {
+	c, first, second, _ := newLedCluster(t)
+	c.trust(second)
+	c.write(id.Node(second), core.GuardedWrite{Value: value(largeData())})
+	c.run("abc", 0)
+	x := c.at("small").create(id.Node(second), "x")
+	c.run(second, peerTimeout-time.Millisecond)
+	if c.run(first+"abc", 0); !x.won() || c.nodes[id.Node(second)].counters.Repeated != 0 {
+		t.Errorf("the write ends with %v after %d repeats", x.Code, c.nodes[id.Node(second)].counters.Repeated)
+	}
+}
+
 func TestRoundWaitsForAMissedLargeValue(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value(largeData()))

@@ -253,6 +253,10 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 func (r *request) patience(now core.Now, n id.Node) time.Duration {
 	peer, _ := r.m.view.Peer(n)
 	work := min(max(minPatience, 3*r.m.usual), maxPatience) + peercall.Transfer(r.Size(), 0)
+	if now.Mono < r.m.busyUntil {
+		// A large value stalls the proposer for a moment. The next owner would be no faster, and their rounds would compete.
+		work = max(work, r.m.config.PeerTimeout)
+	}
 	// Even a proposer in this datacentre waits for distant owners. If the request went on too early, two proposers would compete.
 	trips := peer.Trip + tripsPerRequest*r.m.longestTrip(r.partition)
 	half := (r.Deadline - now.Mono) / 2
