@@ -1,0 +1,30 @@
+//go:build long || race || simbugs
+
+package library
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// The limit is that of the node which gets the write. Another owner stores the value and returns it, whatever its own limit is.
+func TestLargeGuardedValue(t *testing.T) {
+	t.Parallel()
+	raised := memoryConfig(2)
+	raised.MaxValueBytes = core.MaxGuardedBytes
+	n1, n2 := startNode(t, "n1", raised), startNode(t, "n2", memoryConfig(2))
+	if err := n2.Join([]string{n1.Addr()}); err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, n1)
+	waitReady(t, n2)
+
+	ctx, largest := t.Context(), strings.Repeat("v", core.MaxGuardedBytes)
+	version := must(connect(t, n1).Guarded("k").Put(ctx, []byte(largest)))(t)
+	wantGuarded(t, connect(t, n2).Guarded("k"), largest, version)
+	wantError(t, errorOf(n1.Guarded("k").Put(ctx, []byte(largest+"v"))), store.ErrTooLarge)
+	wantError(t, errorOf(n2.Guarded("k").Put(ctx, []byte(largest))), store.ErrTooLarge)
+}
