@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
 )
@@ -46,8 +47,8 @@ type Reply struct {
 }
 
 const (
-	// MaxReplyBytes limits the Size of a reply that can repeat parts of a value.
-	MaxReplyBytes = 16 << 20
+	// MaxReplyBytes limits the Size of a reply that can repeat parts of a value. It has space for the largest value as an item.
+	MaxReplyBytes = core.MaxGuardedBytes + 1<<10
 	// ItemBytes is the memory of a Reply beside its data.
 	ItemBytes = 64
 )
