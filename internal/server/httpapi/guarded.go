@@ -120,7 +120,7 @@ func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
 
 // writeGuarded executes a write, and answers with its version or with the present one.
 func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, cond condition) {
-	result := s.do(w, r, c)
+	result := rules.AsValue(&c.Request, s.do(w, r, c))
 	for result.Code == core.CodeConditionFailed {
 		next := cond.retry(c.Guarded, result.Guarded.Version)
 		if next == nil {
