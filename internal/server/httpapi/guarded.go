@@ -177,7 +177,7 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 		}
 		return err
 	})
-	if r.ContentLength > int64(s.Limits.MaxValueBytes) {
+	if storesValue && r.ContentLength > int64(s.Limits.MaxValueBytes) {
 		err = cmp.Or(err, s.Limits.TooLarge())
 	}
 	return cmp.Or(err, refuseOrdinaryHeaders(r.Header))
