@@ -170,7 +170,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	if !votes {
 		return
 	}
-	q, isComplete := m.completed(q)
+	q, buffer, isComplete := m.completed(q)
 	next, err := decodeState(q.State)
 	switch {
 	case !isComplete || err != nil || q.Ballot == 0:
@@ -186,6 +186,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		}
 		promised := v.highest()
 		m.noteHold(now, q.Key, &v.record, next.hold)
+		v.buffer = buffer
 		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
 		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
 
@@ -211,7 +212,7 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 	}
 	*r = record{
 		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
-		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, indexed: r.indexed,
+		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, buffer: r.buffer, indexed: r.indexed,
 	}
 	if !head.value.Exists() && m.hasIndexes() {
 		// The due index has the entry at keepOutcomes after born in each release, so a state that may go earlier is born earlier.

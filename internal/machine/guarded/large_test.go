@@ -1,7 +1,9 @@
 package guarded
 
 import (
+	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -17,16 +19,16 @@ func largeData() string { return strings.Repeat("v", core.SmallGuardedBytes+1) }
 // delayLarge lets some nodes work for a while, during which no large message arrives at a peer.
 func (c *cluster) delayLarge(nodes string, d time.Duration) {
 	c.runWith(nodes, d, func(e *core.Envelope) bool {
-		bytes := bytesIn(e.Msg)
+		size := bytesIn(e.Msg)
 		switch m := e.Msg.(type) {
 		case *core.Accept:
-			bytes = len(m.State)
+			size = len(m.State)
 		case *core.Propose:
 			if m.Write != nil {
-				bytes = len(m.Write.Value.Data)
+				size = len(m.Write.Value.Data)
 			}
 		}
-		return among(nodes)(e) && (!isLarge(bytes) || e.From == e.To)
+		return among(nodes)(e) && (!isLarge(size) || e.From == e.To)
 	})
 }
 
@@ -116,6 +118,22 @@ func TestForwardedValueIsNotSentBack(t *testing.T) {
 		if c.run("abc", time.Second); c.read(second+third) != largeData() {
 			t.Errorf("restarted %v: a read does not show the value", restarts)
 		}
+	}
+}
+
+func TestRecordIsMadeOfItsBufferOnce(t *testing.T) {
+	buffer := newStateBuffer([]byte{formatVersion}, []byte("data"))
+	r := record{
+		since: math.MaxUint64, promised: math.MaxInt64, accepted: math.MaxInt64, start: math.MaxUint64, stored: math.MaxInt64,
+		ages: true, born: -1, state: buffer.state(),
+	}
+	want := r.encode()
+	r.buffer = buffer
+	first := r.encode()
+	r.promised = 1
+	r.encode()
+	if !bytes.Equal(first, want) || !buffer.has(first[len(first)-len(r.state):]) {
+		t.Errorf("the record is %x, or a copy; want %x", first, want)
 	}
 }
 

@@ -27,6 +27,8 @@ type record struct {
 	ages  bool
 	born  time.Duration
 	state []byte
+	// buffer may have that state. It is not encoded.
+	buffer stateBuffer
 
 	// indexed is what the indexes have for the key, even if its record is void. It is not encoded, and scans do not set it.
 	indexed indexed
@@ -35,12 +37,23 @@ type record struct {
 // encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
 // born follows a 0, with which no state begins.
 func (r *record) encode() []byte {
-	b := make([]byte, 0, 64+len(r.state))
+	if r.buffer.has(r.state) {
+		buffer := r.buffer
+		r.buffer = nil // a second head would change the stored record
+		return buffer.withHead(r.appendHead(nil))
+	}
+	return append(r.appendHead(make([]byte, 0, maxHeadBytes+len(r.state))), r.state...)
+}
+
+// maxHeadBytes limits the part of a record before its state.
+const maxHeadBytes = 64
+
+func (r *record) appendHead(b []byte) []byte {
 	b = appendNumbers(b, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
 	if r.ages {
 		b = appendNumbers(b, 0, uint64(r.born))
 	}
-	return append(b, r.state...)
+	return b
 }
 
 func decodeRecord(b []byte) (record, error) {

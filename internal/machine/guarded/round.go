@@ -78,6 +78,7 @@ type rounds struct {
 	found       *core.Prepared // the answer with the highest accepted ballot
 	exists      bool           // an owner has had a record of the key
 	next        state          // which the round proposes
+	buffer      stateBuffer    // has next if its value is large, until this node has accepted it
 }
 
 type step uint8
@@ -504,7 +505,13 @@ func (r *rounds) encodeNext() []byte {
 	if !s.value.Exists() && !keepsStamp {
 		s.stamp = 0
 	}
-	encoded := s.encode()
+	var encoded []byte
+	if isLarge(len(s.value.Data)) {
+		r.buffer = newStateBuffer(s.appendWithoutData(nil), s.value.Data)
+		encoded = r.buffer.state()
+	} else {
+		encoded = s.encode()
+	}
 	s.deriveStamp(r.last)
 	return encoded
 }

@@ -188,6 +188,11 @@ const (
 // the data. Numbers are unsigned varints, and lists follow their length.
 func (s *state) encode() []byte {
 	b := make([]byte, 0, 64*(1+len(s.senders))+len(s.value.Data))
+	return append(s.appendWithoutData(b), s.value.Data...)
+}
+
+// appendWithoutData appends all of the encoded state that precedes its data.
+func (s *state) appendWithoutData(b []byte) []byte {
 	format := s.format()
 	b = appendNumbers(b, format)
 	if format >= formatAges {
@@ -203,7 +208,7 @@ func (s *state) encode() []byte {
 	if format == formatTransactions {
 		b = s.appendTransactions(b)
 	}
-	return append(b, s.value.Data...)
+	return b
 }
 
 // format returns the oldest format that can store the state.
