@@ -86,7 +86,8 @@ func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) 
 	}
 	if page := r.Result.GuardedPage; page != nil {
 		short := *page
-		short.Items = slices.Clone(page.Items)
+		// The history ignores the other keys. A Redis key among them may have the same digits without padding.
+		short.Items = slices.DeleteFunc(slices.Clone(page.Items), func(item core.GuardedItem) bool { return item.Key.Compare(call.key.key()) != 0 })
 		for i := range short.Items {
 			short.Items[i].Value = l.unpadded(p, short.Items[i].Value)
 		}
