@@ -68,6 +68,44 @@ func (l *loop) fill(t *testing.T, clients, requests, replies int) {
 	}
 }
 
+// largeValues is an engine whose records have a quarter of maxDrainReadBytes.
+type largeValues struct{ Engine }
+
+func (largeValues) Get([]byte) ([]byte, error) { return make([]byte, maxDrainReadBytes/4), nil }
+
+// readingRecorder is a recorder that reads a record for each input.
+type readingRecorder struct {
+	*recorder
+	store *shardStore
+}
+
+func (r readingRecorder) Submit(now core.Now, q *core.Request, out *core.Out) {
+	_, _ = r.store.Get(nil)
+	r.recorder.Submit(now, q, out)
+}
+
+func (r readingRecorder) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	_, _ = r.store.Get(nil)
+	r.recorder.Deliver(now, e, out)
+}
+
+// TestLargeReadsEndTheDrain checks that a step reads few large values, but still begins a client request behind those of peers.
+func TestLargeReadsEndTheDrain(t *testing.T) {
+	l, r := newRecorder(maxClients)
+	l.store = &shardStore{prefetcher: newPrefetcher(largeValues{})}
+	l.machine = readingRecorder{r, l.store}
+	l.fill(t, 7, 0, 4)
+	if _, err := l.queue.take(&l.left, &l.spare); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []inputs{{all: 5, clients: 1}, {all: 4, clients: 4}, {all: 2, clients: 2}} {
+		l.store.drainReadBytes = 0
+		if got := l.step(core.Now{}, &l.out); got != want {
+			t.Errorf("the step has taken %+v; want %+v", got, want)
+		}
+	}
+}
+
 // TestPeersGoBeforeClients checks that a drain steps messages of peers first, but always some
 // client requests too.
 func TestPeersGoBeforeClients(t *testing.T) {

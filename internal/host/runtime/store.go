@@ -23,6 +23,10 @@ const (
 	// up if the machine never asks for them, as when it refuses their requests.
 	maxPrefetchedBytes = 4 << 20
 
+	// maxDrainReadBytes ends a drain that has read so many bytes from the engine. Its replies hold these values, and the servers
+	// can refuse them only after the drain.
+	maxDrainReadBytes = 4 << 20
+
 	// recordOverhead is the memory of a prefetched record without its key and value.
 	recordOverhead = 128
 )
@@ -38,6 +42,8 @@ type shardStore struct {
 	backgroundCPU atomic.Int64
 	// written has the latest batch that wrote a key of each slot. Only the shard's loop uses it.
 	written [writeSlots]uint64
+	// drainReadBytes is the size of the records that the present drain has read from the engine. Only the shard's loop uses it.
+	drainReadBytes int
 }
 
 // record is the prefetched record of a key.
@@ -90,7 +96,9 @@ func (s *shardStore) Get(key []byte) ([]byte, error) {
 	if r, found := s.records.take(key); found && s.written[slotOf(key)] <= r.durable {
 		return r.value, r.err
 	}
-	return s.read(key, &s.clientReads)
+	value, err := s.read(key, &s.clientReads)
+	s.drainReadBytes += len(value)
+	return value, err
 }
 
 // committing records the keys of a batch, whose prefetched records are outdated.
