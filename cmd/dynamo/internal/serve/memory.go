@@ -11,6 +11,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
 const (
@@ -28,6 +29,9 @@ const (
 
 	// The data of the memory engine may use half of the memory. The rest is for requests, garbage and the cache of records.
 	dataShare = 2
+
+	// programBytes is the resident memory that Go's limit does not cover, which is mostly the program's code.
+	programBytes = 56 << 20
 )
 
 // memoryBytes returns the memory that the machine, the container and GOMEMLIMIT allow, or 0 if it is not known.
@@ -100,10 +104,12 @@ func (s *nodeSettings) checkCaches(memory int64, logger *slog.Logger) {
 	}
 }
 
-// limitMemory makes the garbage collector run more often above nine tenths of the memory,
-// unless GOMEMLIMIT is set.
+// limitMemory makes the garbage collector run more often before the process reaches GOMEMLIMIT, or else nine tenths of the memory.
 func limitMemory(memory int64) {
-	if os.Getenv("GOMEMLIMIT") == "" && memory > 0 {
+	chosen := os.Getenv("GOMEMLIMIT")
+	if limit, ok := space.ParseSize(chosen); ok {
+		debug.SetMemoryLimit(int64(limit - min(programBytes, limit/4)))
+	} else if chosen == "" && memory > 0 {
 		debug.SetMemoryLimit(memory / 10 * 9)
 	}
 }

@@ -61,6 +61,19 @@ func TestLowestLimitOfMemory(t *testing.T) {
 	}
 }
 
+func TestLimitOfGarbageCollector(t *testing.T) {
+	const before = 100 << 30
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for chosen, want := range map[string]int64{"": 9 << 30, "4GiB": 4<<30 - programBytes, "128MiB": 96 << 20, "off": before} {
+		t.Setenv("GOMEMLIMIT", chosen)
+		debug.SetMemoryLimit(before)
+		limitMemory(10 << 30)
+		if got := debug.SetMemoryLimit(-1); got != want {
+			t.Errorf("GOMEMLIMIT=%s: the limit is %d; want %d", chosen, got, want)
+		}
+	}
+}
+
 func TestWarningAboutLargeCaches(t *testing.T) {
 	for flag, warns := range map[string]bool{"--n=3": false, "--cache-bytes=100000000": true, "--engine=memory": false} {
 		s, _, err := loaded(t, flag)
