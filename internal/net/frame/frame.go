@@ -33,6 +33,26 @@ func (m *Message) Bytes() []byte { return m.buffer.ReadOnlyData() }
 // Free releases the memory of a received message.
 func (m *Message) Free() { m.buffer.Free() }
 
+// OnFree returns a message to send in place of m, which must have more than 1 KiB. gRPC calls freed when it has sent the data, or has
+// reset the stream. It does not if the connection ends first.
+func (m *Message) OnFree(freed func()) *Message {
+	data := m.Bytes()
+	return &Message{buffer: mem.NewBuffer(&data, notifyingPool{inner: m.buffer, freed: freed})}
+}
+
+// notifyingPool is the pool of a buffer that has the data of another one.
+type notifyingPool struct {
+	mem.NopBufferPool
+	inner mem.Buffer
+	freed func()
+}
+
+// Put implements mem.BufferPool.
+func (p notifyingPool) Put(*[]byte) {
+	p.inner.Free()
+	p.freed()
+}
+
 // Parts is an encoded message to send, in parts that are not copied. Nobody may modify them any more.
 type Parts [][]byte
 
