@@ -32,7 +32,7 @@ func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{Transport: t, TCP: tcpframes.NewServer(t, pollers), GRPC: grpcstream.NewServer(t), HTTP: httpjson.NewServer(t, s.logger)}, nil
+	return &Peers{Transport: t, TCP: tcpframes.NewServer(t, pollers), GRPC: grpcstream.NewServer(t, 0), HTTP: httpjson.NewServer(t, s.logger)}, nil
 }
 
 // Close closes all connections.

@@ -27,7 +27,7 @@ func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, streams()) }
 // streams returns the protocol, whose servers also have the services.
 func streams(services ...func(grpc.ServiceRegistrar)) transporttest.Protocol {
 	serve := func(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {
-		s := NewServer(t)
+		s := NewServer(t, 0)
 		return transporttest.Go(tb, func() error { return s.Serve(ln, services...) }, s.Close)
 	}
 	return transporttest.Protocol{Carrier: Carrier(), Serve: serve, Inject: inject}

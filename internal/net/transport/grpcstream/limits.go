@@ -17,6 +17,9 @@ const (
 	// memory that an unread peer can use.
 	window = 4 << 20
 
+	// minWindow is the smallest window that gRPC accepts.
+	minWindow = 64 << 10
+
 	// ioBuffer is the size of a connection's read and write buffers. A system call then
 	// transfers several HTTP/2 frames of 16 KiB. An idle connection has no write buffer.
 	ioBuffer = 64 << 10

@@ -1,6 +1,7 @@
 package grpcstream
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -26,8 +27,10 @@ type Server struct {
 	leaving sync.WaitGroup // the goroutine of Leave
 }
 
-// NewServer returns a server that passes the messages of peers to t.
-func NewServer(t *transport.Transport) *Server {
+// NewServer returns a server that passes the messages of peers to t. streamWindow lowers the bytes that each stream may
+// send before they are read; 0 keeps the default.
+func NewServer(t *transport.Transport, streamWindow int64) *Server {
+	streamWindow = min(max(cmp.Or(streamWindow, window), minWindow), window)
 	s := grpc.NewServer(
 		grpc.Creds(certs.Reporting()),
 		grpc.ForceServerCodecV2(frame.Codec{}),
@@ -35,7 +38,7 @@ func NewServer(t *transport.Transport) *Server {
 		grpc.MaxRecvMsgSize(id.MaxMessageBytes+messageSlack),
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaderBytes),
-		grpc.InitialWindowSize(window),
+		grpc.InitialWindowSize(int32(streamWindow)),
 		grpc.InitialConnWindowSize(window),
 		grpc.ReadBufferSize(ioBuffer),
 		grpc.WriteBufferSize(ioBuffer),

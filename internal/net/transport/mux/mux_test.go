@@ -347,7 +347,7 @@ func TestOneAddressServesBoth(t *testing.T) {
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }),
 	}
 	served := make(chan error, 2)
-	streams := grpcstream.NewServer(node)
+	streams := grpcstream.NewServer(node, 0)
 	go func() { served <- streams.Serve(m.HTTP2()) }()
 	go func() { served <- server.Serve(m.HTTP1()) }()
 
