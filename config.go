@@ -118,6 +118,11 @@ type Config struct {
 	PeerTimeout time.Duration
 	// Maximum size of an ordinary or guarded value, in bytes, between 1 and 16777216 (default 1048576).
 	MaxValueBytes int
+	// Memory for the requests and unread replies of all clients, in bytes, at least 16777216, or
+	// 0 (up to a quarter of the memory).
+	//
+	// An embedded node knows its memory only from GOMEMLIMIT. Calls of the methods of Node do not count.
+	RequestMemoryBytes int64
 	// Maximum client connections, between 1 and 100000, or 0 (as many as the open file limit
 	// allows).
 	//

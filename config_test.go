@@ -55,7 +55,7 @@ func change(t *testing.T, name string, v reflect.Value) {
 	t.Helper()
 	others := map[string]any{
 		"N": 4, "R": 3, "W": 3, "Quorum": QuorumStrict, "Partitions": 512, "StorageEngine": "memory", "StoragePath": t.TempDir(), "EncryptionKeyFile": "k",
-		"Admission.BytesPerSecond": int64(1 << 20), "RecordCacheBytes": int64(0), "MaxMemoryBytes": int64(1 << 20), "Sync": SyncInterval, "Transport": TransportHTTP,
+		"Admission.BytesPerSecond": int64(1 << 20), "RecordCacheBytes": int64(0), "MaxMemoryBytes": int64(1 << 20), "RequestMemoryBytes": int64(16 << 20), "Sync": SyncInterval, "Transport": TransportHTTP,
 		"Seeds": []string{"127.0.0.1:1"}, "Expect": 3, "MonitorAddr": "127.0.0.1:4", "RedisAddr": "127.0.0.1:5", "RedisConditions": RedisConditionsLocal, "Users": "users.txt", "AdvertiseAddr": "127.0.0.1:2", "AdvertiseIP": "127.0.0.2", "Zone": "z", "Datacentre": "d", "MoveFrom": "e",
 		"CacheLimit": "2=1GiB", "RedisUnordered": "2-15", "AllowedHosts": []string{"db.example"}, "CORSOrigins": []string{"https://shop.example"}, "Read.Fanout": FanoutAll, "Metrics.Buckets": []time.Duration{time.Second}, "Tracing.Endpoint": "http://127.0.0.1:3",
 		"SentinelAddr": "127.0.0.1:7", "SentinelAliases": []string{"cache"},

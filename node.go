@@ -241,6 +241,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
 		MeasureSpace: c.Room.Enabled, Logger: c.Logger,
 	}
+	o.RequestMemory = cmp.Or(c.RequestMemoryBytes, settings.DefaultRequestMemory(debug.SetMemoryLimit(-1)))
 	o.RedisUnordered, _ = settings.ParseDatabases(c.RedisUnordered) // Validate has checked it
 	if c.Metrics.Enabled {
 		o.Buckets = c.Metrics.Buckets

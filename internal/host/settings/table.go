@@ -105,6 +105,8 @@ func requests() []Setting {
 			"time that a peer has to answer before the next one is asked, %s and at most RequestTimeout"),
 		setting("MaxValueBytes", "max-value-bytes", id.DefaultMaxValueBytes, between(1, id.MaxValueBytes),
 			"maximum size of an ordinary or guarded value, in bytes, %s"),
+		setting("RequestMemoryBytes", "request-memory-bytes", int64(0), orZero("up to a quarter of the memory", atLeast[int64](minRequestBytes)),
+			"memory for the requests and unread replies of all clients, in bytes, %s"),
 		setting("MaxConnections", "max-connections", 0, orZero("as many as the open file limit allows", between(1, mux.MaxClients)),
 			"maximum client connections, %s"),
 		setting("IdleTimeout", "idle-timeout", DefaultIdleTimeout, orZero(format(DefaultIdleTimeout), between(time.Second, day)),

@@ -46,6 +46,8 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
+	RequestMemory int64 // bytes for the requests of all clients; 0: see rules.NewBudget
+
 	RedisAdvertise  string   // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
 	SentinelAddr    string   // host:port of the Sentinel port; empty: none
 	MasterAliases   []string // further names for the node of mymaster
@@ -59,4 +61,16 @@ type Options struct {
 	// Listen and Dial replace the network. nil means TCP.
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// windowShare is the number of gRPC streams whose unread data together has as many bytes as the budget for requests.
+const windowShare = 256
+
+// streamWindow returns the bytes that a gRPC stream may send before the node reads them. 0 means the default. gRPC buffers
+// these bytes for a client that waits for memory, and the budget cannot count them.
+func (o *Options) streamWindow() int64 {
+	if o.Transport == "grpc" { // peers have the same window, and a small one would slow them down
+		return 0
+	}
+	return o.RequestMemory / windowShare
 }

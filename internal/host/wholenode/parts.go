@@ -232,12 +232,14 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.batches)
-	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients)
+	budget := rules.NewBudget(o.RequestMemory)
+	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients, budget)
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: o.Runtime.Node.RedisDatabase0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
+		Budget: budget,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -245,8 +247,8 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
 		TLS: s.TLS, SeedFault: s.SeedFault, Watches: p.watches, Uncounted: p.Runtime,
-		Compressed: p.Runtime.Compressed,
-		Others:     s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+		Compressed: p.Runtime.Compressed, Budget: budget,
+		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
@@ -254,7 +256,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
-		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
+		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches, Budget: budget,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("client frames", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })

@@ -32,7 +32,8 @@ func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{Transport: t, TCP: tcpframes.NewServer(t, pollers), GRPC: grpcstream.NewServer(t, 0), HTTP: httpjson.NewServer(t, s.logger)}, nil
+	grpc := grpcstream.NewServer(t, s.options.streamWindow())
+	return &Peers{Transport: t, TCP: tcpframes.NewServer(t, pollers), GRPC: grpc, HTTP: httpjson.NewServer(t, s.logger)}, nil
 }
 
 // Close closes all connections.

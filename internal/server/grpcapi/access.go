@@ -19,7 +19,7 @@ import (
 // metaAuthorization is the metadata that says who the client of a call is.
 const metaAuthorization = "authorization"
 
-// checked registers services whose methods limit the memory of their requests, and check what the client may do.
+// checked registers services whose methods limit the memory of their requests and replies, and check what the client may do.
 type checked struct {
 	grpc.ServiceRegistrar
 	service *Service
@@ -33,12 +33,18 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 		m := &all.Methods[i]
 		handle, path := m.Handler, "/"+d.ServiceName+"/"+m.MethodName
 		m.Handler = func(impl any, ctx context.Context, decode func(any) error, outer grpc.UnaryServerInterceptor) (any, error) {
-			return handle(impl, g.service.withSender(ctx), func(message any) error {
+			var request any
+			reply, err := handle(impl, g.service.withSender(ctx), func(message any) error {
+				request = message
 				if err := g.service.readRequest(ctx, message, decode); err != nil {
 					return err
 				}
 				return g.service.admit(ctx, path, message)
 			}, outer)
+			if err != nil {
+				return nil, err
+			}
+			return g.service.limitReply(ctx, request, reply)
 		}
 	}
 	for i := range all.Streams {

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"net"
 	"sync/atomic"
 
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
@@ -20,18 +20,18 @@ import (
 // arrival is the memory of the latest large message of a connection or stream. A message reserves it after its first
 // rules.SmallBytes, so that a length alone reserves nothing.
 type arrival struct {
-	of   *semaphore.Weighted // Service.arriving
-	held atomic.Int64        // bytes
+	of   *rules.Memory // Service.arriving
+	held atomic.Int64  // bytes
 }
 
 // reserve waits for the memory of a message. The node cannot refuse its requests, because it does not know their IDs
 // yet. It reserves all at once, since messages that have a part each could wait for each other.
 func (a *arrival) reserve(ctx context.Context, size int64) error {
-	if !a.of.TryAcquire(size) {
+	if !a.of.Reserve(0, size) {
 		ctx, cancel := context.WithTimeout(ctx, silentFor)
 		defer cancel()
-		if err := a.of.Acquire(ctx, size); err != nil {
-			return status.Errorf(codes.ResourceExhausted, "the node had no memory for a message of %d bytes: %v", size, err)
+		if !a.of.Await(ctx, size) {
+			return status.Errorf(codes.ResourceExhausted, "the node had no memory for a message of %d bytes: %v", size, ctx.Err())
 		}
 	}
 	a.held.Store(size)
@@ -115,7 +115,7 @@ func (s *Service) readRequest(ctx context.Context, m any, decode func(any) error
 	}
 	held := int64(0)
 	err := readMessage(timed, m, func(size int64) error {
-		if !s.arriving.TryAcquire(size) {
+		if !s.arriving.Reserve(0, size) {
 			op := opOf(ctx, m)
 			return s.turnAway(ctx, op, failed(op, overloaded()))
 		}
@@ -142,10 +142,12 @@ func (s singleRequest) RecvMsg(m any) error {
 	return s.service.readRequest(s.Context(), m, s.ServerStream.RecvMsg)
 }
 
-// limitedStream is a stream whose large messages wait for their memory.
+// limitedStream is a stream whose large messages wait for their memory, and count until they are sent.
 type limitedStream struct {
 	grpc.ServerStream
 	arrival
+	service *Service
+	conn    net.Conn // nil if the listener does not tell it
 }
 
 // RecvMsg implements frame.Stream. It releases the memory of the previous message.

@@ -54,7 +54,7 @@ func withPipes(t *testing.T, test func(t *testing.T, s *Service, connect func() 
 // A large frame waits for the memory that other large frames have. A small one does not.
 func TestArrivingFramesShareMemory(t *testing.T) {
 	withPipes(t, func(t *testing.T, s *Service, connect func() framedClient) {
-		for range rules.MaxArrivingBytes / (64 << 20) {
+		for range rules.MaxHeldBytes / (64 << 20) {
 			if _, err := io.WriteString(connect(), "\x04\x00\x00\x00"+strings.Repeat("x", rules.SmallBytes-4)); err != nil {
 				t.Fatal(err)
 			}
@@ -70,7 +70,7 @@ func TestArrivingFramesShareMemory(t *testing.T) {
 			t.Errorf("after %v a large frame gets %v; want it to wait for the end of the others", time.Since(began), got)
 		}
 		synctest.Wait()
-		if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+		if !s.arriving.Reserve(0, rules.MaxHeldBytes) {
 			t.Error("memory is still reserved")
 		}
 	})
@@ -80,7 +80,7 @@ func TestArrivingFramesShareMemory(t *testing.T) {
 func TestArrivingCallsShareMemory(t *testing.T) {
 	kv, s := start(t, &fake{result: found(dotted("v"))})
 	small, large := put(1, "v").GetPut(), put(2, strings.Repeat("v", 2*rules.SmallBytes)).GetPut()
-	s.arriving.TryAcquire(rules.MaxArrivingBytes)
+	s.arriving.Reserve(0, rules.MaxHeldBytes)
 	if _, err := kv.Put(t.Context(), small); err != nil {
 		t.Errorf("a small call: %v", err)
 	}
@@ -88,13 +88,13 @@ func TestArrivingCallsShareMemory(t *testing.T) {
 	if _, f := failureOf(t, err); f.Reason != dynamov1.Reason_REASON_OVERLOADED || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN {
 		t.Errorf("a large call: %v", f)
 	}
-	s.arriving.Release(rules.MaxArrivingBytes)
+	s.arriving.Release(rules.MaxHeldBytes)
 	for _, options := range [][]grpc.CallOption{nil, {grpc.UseCompressor(gzip.Name)}} {
 		if _, err := kv.Put(t.Context(), large, options...); err != nil {
 			t.Errorf("a large call with free memory and the options %v: %v", options, err)
 		}
 	}
-	if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+	if !s.arriving.Reserve(0, rules.MaxHeldBytes) {
 		t.Error("memory is still reserved")
 	}
 }
@@ -102,7 +102,7 @@ func TestArrivingCallsShareMemory(t *testing.T) {
 // A count and a delete of rows have the same message. If the node refuses it unread, only the delete has an outcome.
 func TestOutcomeOfUnreadDeleteOfRows(t *testing.T) {
 	kv, s := start(t, &fake{})
-	s.arriving.TryAcquire(rules.MaxArrivingBytes)
+	s.arriving.Reserve(0, rules.MaxHeldBytes)
 	large := &dynamov1.CollectionRequest{Collection: []byte("c"), Cursor: make([]byte, 2*rules.SmallBytes)}
 	_, err := kv.collections.Delete(t.Context(), large)
 	if _, f := failureOf(t, err); f.Reason != dynamov1.Reason_REASON_OVERLOADED || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN {
@@ -121,21 +121,21 @@ func TestArrivingMessagesShareMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.arriving.TryAcquire(rules.MaxArrivingBytes - 1)
+	s.arriving.Reserve(0, rules.MaxHeldBytes-1)
 	if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{put(1, strings.Repeat("v", 2*rules.SmallBytes))}}); err != nil {
 		t.Fatal(err)
 	}
-	for limit := time.Now().Add(time.Minute); s.arriving.TryAcquire(1); runtime.Gosched() { // fails when the message waits
+	for limit := time.Now().Add(time.Minute); s.arriving.Reserve(0, 1); runtime.Gosched() { // fails when the message waits
 		if s.arriving.Release(1); time.Now().After(limit) {
 			t.Fatal("the message does not wait for memory")
 		}
 	}
-	s.arriving.Release(rules.MaxArrivingBytes - 1)
+	s.arriving.Release(rules.MaxHeldBytes - 1)
 	if got := collect(t, stream.Recv, 1); got[1].GetWritten() == nil {
 		t.Errorf("the reply is %v", got)
 	}
 	wantEnd(t, stream)
-	if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+	if !s.arriving.Reserve(0, rules.MaxHeldBytes) {
 		t.Error("memory is still reserved")
 	}
 }

@@ -29,6 +29,8 @@ type Backend interface {
 type Options struct {
 	Backend Backend
 	Limits  rules.Limits
+	// Budget is the node's memory for requests. It may be nil.
+	Budget *rules.Budget
 	// Top counts the requests that the service passes to Backend.Enqueue. Backend.Do counts its own. It may be nil.
 	Top *top.Recorder
 	// Watches runs the watches and the reads that wait.
@@ -55,8 +57,8 @@ type Service struct {
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
 	Options
-	memory   rules.Memory
-	arriving *semaphore.Weighted // limits the bytes of large messages that are being read
+	memory   *rules.Memory // of running requests and unsent replies
+	arriving *rules.Memory // of large messages that are being read
 
 	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
@@ -69,7 +71,8 @@ type Service struct {
 // New returns a service.
 func New(o Options) *Service {
 	s := &Service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
-	s.arriving = semaphore.NewWeighted(rules.MaxArrivingBytes)
+	s.memory = o.Budget.NewMemory(rules.MaxHeldBytes)
+	s.arriving = o.Budget.NewMemory(rules.MaxHeldBytes)
 	s.framed = frame.NewServer(s.serveFrames)
 	return s
 }

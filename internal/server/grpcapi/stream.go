@@ -110,12 +110,12 @@ func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, 
 func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	limited := &limitedStream{ServerStream: stream, arrival: arrival{of: s.arriving}}
+	limited := &limitedStream{ServerStream: stream, arrival: arrival{of: s.arriving}, service: s, conn: connOf(ctx)}
 	defer limited.release()
 	over := frame.NewStreamed(limited, cancel)
 	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))
-	if conn := connOf(ctx); conn != nil { // nothing else ends a send that waits
-		over.Writes = t.watchWrites(conn, &limited.arrival)
+	if limited.conn != nil { // nothing else ends a send that waits
+		over.Writes = t.watchWrites(limited.conn, &limited.arrival)
 	}
 	from := s.markBusy(ctx)
 	s.markIdle(from) // from now on running decides whether the connection has a request
@@ -328,7 +328,7 @@ func (c *call) reserve(n int64) bool {
 		c.waiterBytes += n
 		return c.waiter.Shares() || c.waiter.Reserve(n)
 	}
-	if !c.session.service.memory.Reserve(c.session.held.Load(), n) {
+	if !c.session.service.memory.Grow(c.session.held.Load(), c.held, n) {
 		return false
 	}
 	c.session.held.Add(n)

@@ -21,7 +21,7 @@ import (
 // A session has more waiting reads than running requests, and serves a put beside them. Cancelled ones hold nothing.
 func TestWaitsOfASession(t *testing.T) {
 	withPipes(t, func(t *testing.T, s *Service, connect func() framedClient) {
-		s.Watches = rules.NewWatches(s.Backend, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10)
+		s.Watches = rules.NewWatches(s.Backend, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 		wait := &dynamov1.Wait{Time: uint64(time.Minute), Tag: rules.TagOf(&s.Backend.(*fake).result)}
 		var gets []*dynamov1.Request
 		var ids []uint64
@@ -95,7 +95,7 @@ func TestStalledUploads(t *testing.T) {
 			if err := s.readRequest(ctx, new(dynamov1.PutRequest), nil); status.Code(err) != want {
 				t.Errorf("after %d bytes: %v; want %v", sent, err, want)
 			}
-			if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+			if !s.arriving.Reserve(0, rules.MaxHeldBytes) {
 				t.Error("memory is still reserved")
 			}
 		})

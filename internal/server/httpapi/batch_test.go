@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -133,7 +134,7 @@ func TestBatchAnswerIsLimited(t *testing.T) {
 	if got := outcomesOf(t, w); len(got[0]) != maxBatchBytes+1 || got[1] != "too_large" {
 		t.Errorf("the results are %.20q", got)
 	}
-	if !s.bodies.bytes.TryAcquire(maxBodies) {
+	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Error("the batch has kept memory")
 	}
 }

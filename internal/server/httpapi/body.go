@@ -6,28 +6,17 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
-	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 const (
-	// maxBodies limits the bytes of request bodies and unsent large answers in memory. It
-	// is enough for 16 of the largest values. Further requests are refused as overloaded.
-	maxBodies = 16 * id.MaxValueBytes
-
-	// maxAnswers is the part of maxBodies that answers may have. So clients that do not read
-	// theirs cannot stop all writes.
-	maxAnswers = maxBodies * 3 / 4
-
 	// firstBytes is the initial size of a body's buffer. Nearly all bodies fit.
 	firstBytes = 64 << 10
 
 	// maxHeld is the largest size, in bytes, that one answer counts for. Merges can leave
-	// siblings that exceed maxBodies together. They must stay readable, or nobody could
+	// siblings that exceed rules.MaxHeldBytes together. They must stay readable, or nobody could
 	// resolve them.
-	maxHeld = maxBodies / 2
+	maxHeld = rules.MaxHeldBytes / 2
 
 	// lateBody is how long a refused client may still send a body that waits for 100
 	// Continue. If the connection closed at once, the client could miss the answer.
@@ -43,18 +32,13 @@ const (
 	maxDrain = 16 << 20
 )
 
-// errBodies means that maxBodies is reached.
+// errBodies means that there is no memory for a body.
 var errBodies = errors.New("too many bytes of request bodies in memory")
 
-// budget limits the memory of bodies. It is safe for concurrent use.
-type budget struct {
-	bytes   *semaphore.Weighted
-	answers *semaphore.Weighted // an answer counts in both
-}
+// budget limits the memory of request bodies and unsent large answers. It is safe for concurrent use.
+type budget struct{ bytes *rules.Memory }
 
-func newBudget() budget {
-	return budget{bytes: semaphore.NewWeighted(maxBodies), answers: semaphore.NewWeighted(maxAnswers)}
-}
+func newBudget(of *rules.Budget) budget { return budget{of.NewMemory(rules.MaxHeldBytes)} }
 
 // read returns a body and a function that releases its memory. length is the announced
 // length, or -1 if it is not known. The buffer grows as bytes arrive, so that a client
@@ -72,7 +56,7 @@ func (b budget) read(from io.Reader, length int64, l rules.Limits) (body []byte,
 	held := int64(0)
 	for whole := false; !whole; {
 		size := min(want, max(firstBytes, 2*held))
-		if !b.bytes.TryAcquire(size - held) {
+		if !b.bytes.Grow(0, held, size-held) {
 			b.bytes.Release(held)
 			return nil, nil, errBodies
 		}

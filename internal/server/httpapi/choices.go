@@ -64,15 +64,9 @@ func (b budget) reserve(size int64) (release func(), ok bool) {
 // hold is reserve for a part of an answer, which counts however small it is.
 func (b budget) hold(size int64) (release func(), ok bool) {
 	size = min(size, maxHeld)
-	if !b.answers.TryAcquire(size) {
+	// Answers leave some memory, so that clients which do not read theirs cannot stop all writes.
+	if !b.bytes.Reserve(b.bytes.Spare(), size) {
 		return nil, false
 	}
-	if !b.bytes.TryAcquire(size) {
-		b.answers.Release(size)
-		return nil, false
-	}
-	return func() {
-		b.bytes.Release(size)
-		b.answers.Release(size)
-	}, true
+	return func() { b.bytes.Release(size) }, true
 }

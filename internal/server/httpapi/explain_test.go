@@ -105,7 +105,7 @@ func explainIt(t *testing.T, s *checkedServer, target string) (int, explainJSON)
 // explained returns what a node that stores a set says about it.
 func explained(t *testing.T, set version.Siblings) explain.Set {
 	t.Helper()
-	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), core.NewKey("k"), time.Second, newBudget().reserve)
+	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), core.NewKey("k"), time.Second, newBudget(nil).reserve)
 	if code != core.CodeOK {
 		t.Fatal(code)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -198,7 +199,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 		want += len(`{"data":"","timestamp":"1970-01-01T00:00:00Z"},`) + base64.StdEncoding.EncodedLen(len(memory)-i)
 	}
 	s := newServer(&fake{result: found(set)})
-	release, ok := s.bodies.reserve(3 * maxBodies)
+	release, ok := s.bodies.reserve(3 * rules.MaxHeldBytes)
 	if !ok {
 		t.Fatal("a response that is larger than the budget is refused")
 	}
@@ -208,7 +209,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 		t.Errorf("status %d with %d bytes, want 300 with %d", w.status, w.bytes, want-1)
 	}
 	release()
-	if !s.bodies.bytes.TryAcquire(maxBodies) {
+	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Error("a response that was sent still holds memory")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -86,7 +87,7 @@ func TestStalledAnswer(t *testing.T) {
 		if n, _ := io.Copy(io.Discard, conn); n > progressBytes {
 			t.Errorf("the client got %d more bytes after the pause", n)
 		}
-		if !s.bodies.bytes.TryAcquire(maxBodies) {
+		if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 			t.Error("the response still holds memory")
 		}
 		if err := s.Stop(t.Context()); err != nil {

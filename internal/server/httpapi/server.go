@@ -46,6 +46,8 @@ const (
 type Options struct {
 	Backend rules.Backend
 	Limits  rules.Limits
+	// Budget is the node's memory for requests. It may be nil.
+	Budget *rules.Budget
 	// Uncounted executes the requests that dynamo top leaves out. nil means Backend.
 	Uncounted rules.Backend
 	// Compressed, if not nil, gets the time of each step of compressing a backup. It may wait, to slow the backup down.
@@ -131,7 +133,7 @@ func New(o Options) *Server {
 		o.SeedFault = func() string { return "" }
 	}
 	s := &Server{
-		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
+		Options: o, bodies: newBudget(o.Budget), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewPacedCodec(maxTransferBytes, o.Compressed), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		restoreTurns: restore.NewTurns(),
 		anything:     []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},

@@ -17,7 +17,7 @@ func TestEventStreamLeavesANodeThatIsCutOff(t *testing.T) {
 	f := &fake{result: core.Result{Code: core.CodeOK, Events: &core.Events{Current: true, Owners: 1, CutOff: true}}}
 	s := newServer(f)
 	bubble.Test(t, func(t *testing.T) {
-		s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10)
+		s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 		began := time.Now()
 		w := send(t, s, http.MethodGet, "/v1/watch/c", "Accept", string(eventStream))
 		if took := time.Since(began); took != browserStay || strings.Count(w.Body.String(), `"cut_off":true`) != 3 {

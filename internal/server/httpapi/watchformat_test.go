@@ -27,7 +27,7 @@ func TestWatchFormatOf(t *testing.T) {
 func TestFailuresOfEventStreams(t *testing.T) {
 	f := &fake{result: core.NotExecuted(core.CodeNotReady)}
 	s := newServer(f)
-	s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10)
+	s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 	wantStatus(t, send(t, s, http.MethodGet, "/v1/watch/c"), http.StatusServiceUnavailable)
 	wantStatus(t, send(t, s, http.MethodGet, "/v1/watch/c", "Accept", string(eventStream), headerLastEventID, "damaged"), http.StatusBadRequest)
 	w := send(t, s, http.MethodGet, "/v1/watch/c", "Accept", string(eventStream))

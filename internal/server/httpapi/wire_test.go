@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -179,7 +180,7 @@ func (brokenReader) Read([]byte) (int, error) { return 0, errors.New("connection
 func TestRefusedBeforeBody(t *testing.T) {
 	f := &fake{result: core.Result{Code: core.CodeOK}, refuses: core.CodeOverloaded}
 	s := newServer(f)
-	if !s.bodies.bytes.TryAcquire(maxBodies) {
+	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Fatal("the budget is in use")
 	}
 	w := httptest.NewRecorder()
@@ -199,7 +200,7 @@ func TestRefusedBeforeBody(t *testing.T) {
 func TestBodyBudget(t *testing.T) {
 	f := &fake{result: core.Result{Code: core.CodeOK}}
 	s := newServer(f)
-	if !s.bodies.bytes.TryAcquire(maxBodies) {
+	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Fatal("the budget is in use")
 	}
 	put := func() *httptest.ResponseRecorder {
@@ -212,11 +213,11 @@ func TestBodyBudget(t *testing.T) {
 	if e := errorOf(t, w.Body.Bytes()); e.Code != "overloaded" || e.Outcome != "not_written" || w.Header().Get("Retry-After") == "" {
 		t.Errorf("error %+v, Retry-After %q", e, w.Header().Get("Retry-After"))
 	}
-	s.bodies.bytes.Release(maxBodies)
+	s.bodies.bytes.Release(rules.MaxHeldBytes)
 	for range 3 {
 		wantStatus(t, put(), http.StatusNoContent)
 	}
-	if !s.bodies.bytes.TryAcquire(maxBodies) {
+	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Error("completed requests still hold memory")
 	}
 }
@@ -252,7 +253,7 @@ func TestStalledBodies(t *testing.T) {
 				s.ServeHTTP(w, r)
 			}()
 			<-body.asked
-			if !s.bodies.bytes.TryAcquire(maxBodies - firstBytes) {
+			if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes-firstBytes) {
 				t.Errorf("the body holds more than %d bytes", firstBytes)
 			}
 			close(body.cut)
@@ -278,7 +279,7 @@ func TestBodiesOfAllLengths(t *testing.T) {
 			if !bytes.Equal(f.asked.Value, want) {
 				t.Errorf("the backend got %d bytes that differ from the %d of the body", len(f.asked.Value), size)
 			}
-			if !s.bodies.bytes.TryAcquire(maxBodies) {
+			if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 				t.Errorf("%d bytes: memory is not released", size)
 			}
 		}
@@ -300,7 +301,7 @@ func TestLargeAnswersAreBounded(t *testing.T) {
 				s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "/v1/kv/k", http.NoBody))
 				return w
 			}
-			if !s.bodies.bytes.TryAcquire(maxBodies - freeAnswer) {
+			if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes-freeAnswer) {
 				t.Fatal("the budget is in use")
 			}
 			w := get()
@@ -308,12 +309,12 @@ func TestLargeAnswersAreBounded(t *testing.T) {
 			if e := errorOf(t, w.Body.Bytes()); e.Code != "overloaded" || w.Header().Get("Retry-After") == "" || w.Header().Get("Dynamo-Context") != "" {
 				t.Errorf("error %+v, headers %v", e, w.Header())
 			}
-			s.bodies.bytes.Release(maxBodies - freeAnswer)
+			s.bodies.bytes.Release(rules.MaxHeldBytes - freeAnswer)
 			w = get()
 			if w.Code >= http.StatusBadRequest || w.Body.Len() <= freeAnswer {
 				t.Errorf("status %d, %d bytes", w.Code, w.Body.Len())
 			}
-			if !s.bodies.bytes.TryAcquire(maxBodies) {
+			if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 				t.Error("responses that were sent still hold memory")
 			}
 			f.result = found(siblings(large[:freeAnswer]))

@@ -138,6 +138,7 @@ func (r *request) start(q *core.Request) {
 		c.failInvalid(err)
 	}
 	if err != nil || !r.reserve(q.Op, int64(q.Key.Len()+q.Size())) {
+		r.Value, r.Update, r.then = nil, nil, nil // their memory is not reserved, and the client may never read the error
 		r.endStep()
 		c.end()
 		return
@@ -200,6 +201,8 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 			c.session.forgetWrite(r.Key.Position())
 		}
 		r.proceed()
+	default:
+		r.result = core.Result{} // its memory is not reserved, and the client may never read the error
 	}
 	r.endStep()
 	if c.end() {
@@ -225,10 +228,10 @@ func (r *request) proceed() {
 // reserve reserves memory for the call, until its reply is sent. If there is not enough for an operation, the call fails
 // and reserve returns false.
 func (c *call) reserve(op core.Op, n int64) bool {
-	switch {
+	switch most := c.session.server.memory.MaxRequest(); {
 	case n == 0:
-	case c.held.Load()+n > maxCallBytes:
-		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", maxCallBytes))
+	case c.held.Load()+n > most:
+		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", most))
 		return false
 	case !c.tryReserve(n):
 		c.failRequest(op, &core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten})
@@ -239,7 +242,7 @@ func (c *call) reserve(op core.Op, n int64) bool {
 
 // tryReserve is reserve without the limit of one call, and does not fail the call.
 func (c *call) tryReserve(n int64) bool {
-	ok := c.session.server.memory.Reserve(c.session.held.Load(), n)
+	ok := c.session.server.memory.Grow(c.session.held.Load(), c.held.Load(), n)
 	if ok {
 		c.session.held.Add(n)
 		c.held.Add(n)

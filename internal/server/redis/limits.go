@@ -68,9 +68,6 @@ const (
 	// maxInlineBytes limits a command that is a line of text.
 	maxInlineBytes = 64 << 10
 
-	// maxCallBytes limits the part of the server's memory that one command has. A node that is otherwise idle has that much for a connection.
-	maxCallBytes = rules.MaxHeldBytes / 2
-
 	// maxReplies and maxReplyBytes limit the replies that are sent at once.
 	maxReplies    = 1024
 	maxReplyBytes = 256 << 10

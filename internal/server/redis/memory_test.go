@@ -155,6 +155,29 @@ func TestStalledReadersLeaveMemory(t *testing.T) {
 	})
 }
 
+// A refused command keeps no value while its error waits for the client.
+func TestRefusedCommandsKeepNoValues(t *testing.T) {
+	withPages(t, pageBytes, pageBytes/2, func(p *pages) {
+		c := p.connect()
+		c.send("PING\r\n") // its reply blocks the sender
+		synctest.Wait()
+		c.send("GET k\r\n" + setLarge(pageBytes))
+		synctest.Wait()
+		s := p.server.open.List()[0]
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if len(s.queue) != 2 {
+			t.Fatalf("%d calls wait; want 2", len(s.queue))
+		}
+		for _, refused := range s.queue {
+			kept := rules.DataBytes(refused.first.result.Set) + int64(len(refused.first.Value))
+			if kept > 0 || !strings.HasPrefix(refused.failure, "TRYAGAIN") {
+				t.Errorf("%s keeps %d bytes, and has the error %q", refused.command.Name, kept, refused.failure)
+			}
+		}
+	})
+}
+
 // setLarge returns a command with a value of a size.
 func setLarge(size int) string {
 	return fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", size, strings.Repeat("v", size))
@@ -162,8 +185,8 @@ func setLarge(size int) string {
 
 func TestArrivingCommandsShareMemory(t *testing.T) {
 	withPages(t, 10, rules.MaxHeldBytes, func(p *pages) {
-		p.server.arriving.Add(rules.MaxArrivingBytes - 2<<20)
-		defer p.server.arriving.Release(rules.MaxArrivingBytes - 2<<20)
+		p.server.arriving.Add(rules.MaxHeldBytes - 2<<20)
+		defer p.server.arriving.Release(rules.MaxHeldBytes - 2<<20)
 		large, refused := setLarge(1<<20), "-"+errNoMemory.Error()+"\r\n"
 		stalled, c := p.connect(), p.connect()
 		stalled.send(large[:len(large)-10])

@@ -110,7 +110,7 @@ func (r *reader) hold(bufBytes, args int) bool {
 	switch {
 	case need < r.held:
 		r.memory.Release(r.held - need)
-	case need > r.held && !r.memory.Reserve(r.held, need-r.held):
+	case need > r.held && !r.memory.Grow(r.held, r.held, need-r.held):
 		return false
 	}
 	r.held = need

@@ -13,7 +13,7 @@ import (
 
 // readAll returns a text with the commands that a reader finds, and the error after them.
 func readAll(from io.Reader, stranger bool) string {
-	r := reader{from: from, memory: new(rules.Memory), stranger: stranger, maxValue: 100}
+	r := reader{from: from, memory: rules.NewBudget(0).NewMemory(rules.MaxHeldBytes), stranger: stranger, maxValue: 100}
 	var out bytes.Buffer
 	for {
 		args, err := r.next()

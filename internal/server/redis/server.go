@@ -39,6 +39,7 @@ type Options struct {
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
+	Budget      *rules.Budget     // the node's memory for requests; may be nil
 	Tracer      rules.Tracer      // nil: no traces
 	Top         *top.Recorder     // counts the commands, and has the slow ones; may be nil
 	Users       *users.Guard      // nil: clients may do everything
@@ -75,8 +76,8 @@ type Server struct {
 	open      rules.Sessions[*session]
 	lastID    atomic.Int64 // of a session
 	commands  atomic.Uint64
-	memory    rules.Memory // of running commands and unsent replies
-	arriving  rules.Memory // of large commands that are being read, and of large transactions before EXEC
+	memory    *rules.Memory // of running commands and unsent replies
+	arriving  *rules.Memory // of large commands that are being read, and of large transactions before EXEC
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
 	flushes   [core.MaxDatabase + 1]flushQueue // by database
@@ -93,6 +94,8 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
+	s.memory = o.Budget.NewMemory(rules.MaxHeldBytes)
+	s.arriving = o.Budget.NewMemory(rules.MaxHeldBytes)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.stopped = ctx.Done()

@@ -106,7 +106,7 @@ func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
 	t.conn.Writes = watchdog.New(rules.StallInterval, t.noticeStall)
 	t.sender = frame.NewSender(carrier{t.conn, t}, t)
 	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
-	t.in = reader{from: t.conn.Source(), before: t.beforeRead, memory: &s.arriving, maxValue: s.Limits.MaxValueBytes}
+	t.in = reader{from: t.conn.Source(), before: t.beforeRead, memory: s.arriving, maxValue: s.Limits.MaxValueBytes}
 	t.in.stranger = t.isStranger()
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()

@@ -121,7 +121,7 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	case t.size > transactionLimit(t.database):
 		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d MiB, of which each command takes %d KiB and its arguments",
 			transactionLimit(t.database)>>20, jobBytes>>10))
-	case !t.reserve(&c.session.server.arriving):
+	case !t.reserve(c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
 	default:
 		t.keys = append(t.keys, added...)
@@ -152,7 +152,7 @@ func failureOfCommand(op core.Op, cmd *onekey.Command, r *batch.Result) string {
 // reserve reserves the memory of the commands, and reports whether there was enough. Small transactions need none.
 func (t *transaction) reserve(from *rules.Memory) bool {
 	more := max(0, t.size-rules.SmallBytes) - t.held
-	if more > 0 && !from.Reserve(t.held, more) {
+	if more > 0 && !from.Grow(t.held, t.held, more) {
 		return false
 	}
 	t.held += more

@@ -4,10 +4,7 @@ import (
 	"context"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -37,52 +34,17 @@ type Encoding interface {
 	Encode(rows []Row) []byte
 }
 
-// quota is a number of bytes that goroutines wait for in turn.
-type quota struct {
-	size int64
-	free *semaphore.Weighted
-	held atomic.Int64
-}
-
-func newQuota(size int64) *quota { return &quota{size: size, free: semaphore.NewWeighted(size)} }
-
-func (q *quota) tryAcquire(n int64) bool {
-	if !q.free.TryAcquire(n) {
-		return false
-	}
-	q.held.Add(n)
-	return true
-}
-
-func (q *quota) acquire(ctx context.Context, n int64) bool {
-	if q.free.Acquire(ctx, n) != nil {
-		return false
-	}
-	q.held.Add(n)
-	return true
-}
-
-func (q *quota) release(n int64) {
-	q.held.Add(-n)
-	q.free.Release(n)
-}
-
-// capped returns what n bytes count for. Nobody waits unless the quota is short.
-func (q *quota) capped(n int64) int64 { return min(n, q.size/4) }
-
-func (q *quota) isShort() bool { return q.held.Load() > q.size*3/4 }
-
 // credit is the memory for a waiter's next answer. A waiter that finds none drops its answer, waits, and reads again,
 // because the answers of all that wait would have no limit.
 type credit struct {
-	of         *quota
+	of         *Memory
 	held, need int64     // bytes
 	until      time.Time // end of the wait; zero before the first one
 }
 
 // spend passes n bytes to the caller, and reports whether there were enough.
 func (c *credit) spend(n int64) bool {
-	if n > c.held && !c.of.tryAcquire(n-c.held) {
+	if n > c.held && !c.of.Reserve(0, n-c.held) {
 		c.need = n
 		return false
 	}
@@ -98,7 +60,7 @@ func (c *credit) await(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithDeadline(ctx, c.until)
 	defer cancel()
-	if !c.of.acquire(ctx, c.need) {
+	if !c.of.Await(ctx, c.need) {
 		return false
 	}
 	c.held = c.need
@@ -106,7 +68,7 @@ func (c *credit) await(ctx context.Context) bool {
 }
 
 func (c *credit) release() {
-	c.of.release(c.held)
+	c.of.Release(c.held)
 	c.held = 0
 }
 
@@ -128,14 +90,14 @@ type sharedAnswer struct {
 
 // sharedAnswers has the answers that are being sent. It is safe for concurrent use.
 type sharedAnswers struct {
-	memory *quota
+	memory *Memory
 
 	mu     sync.Mutex // guards latest
 	latest map[answerKey]*sharedAnswer
 }
 
-func newSharedAnswers() *sharedAnswers {
-	return &sharedAnswers{memory: newQuota(maxSharedBytes), latest: map[answerKey]*sharedAnswer{}}
+func newSharedAnswers(budget *Budget) *sharedAnswers {
+	return &sharedAnswers{memory: budget.NewMemory(maxSharedBytes), latest: map[answerKey]*sharedAnswer{}}
 }
 
 // hold returns an answer with the content of a, which the caller must release. It returns nil if there is no memory.
@@ -146,7 +108,7 @@ func (s *sharedAnswers) hold(a *sharedAnswer, c *credit) *sharedAnswer {
 		known.users++
 		return known
 	}
-	a.cost = s.memory.capped(a.cost)
+	a.cost = min(a.cost, maxSharedBytes/4)
 	if !c.spend(a.cost) {
 		return nil
 	}
@@ -165,7 +127,7 @@ func (s *sharedAnswers) release(a *sharedAnswer) {
 	if s.latest[a.key] == a {
 		delete(s.latest, a.key)
 	}
-	s.memory.release(a.cost)
+	s.memory.Release(a.cost)
 }
 
 // shareRows moves the rows of a batch to the waiter's answer, and returns the rest. ok is false if there is no memory.
@@ -236,14 +198,14 @@ func (w *Waiter) Encoded() []byte {
 // ReserveCopy waits until a server may copy n bytes of answers into the buffer of a connection, or ctx ends.
 func (w *Watches) ReserveCopy(ctx context.Context, n int64) (release func()) {
 	copies := w.waiters.copies
-	n = copies.capped(n)
-	if !copies.acquire(ctx, n) {
+	n = min(n, maxCopiedBytes/4)
+	if !copies.Await(ctx, n) {
 		return func() {}
 	}
-	return func() { copies.release(n) }
+	return func() { copies.Release(n) }
 }
 
 // IsShort reports whether waiters that do not read their answers may keep memory from others.
 func (w *Watches) IsShort() bool {
-	return w.waiters.answers.memory.isShort() || w.waiters.copies.isShort() || w.waiters.own.IsShort(0)
+	return w.waiters.answers.memory.IsShort(0) || w.waiters.copies.IsShort(0) || w.waiters.own.IsShort(0)
 }

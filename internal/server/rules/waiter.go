@@ -37,13 +37,13 @@ type WaiterStats struct {
 	Resets         uint64 // of watches that had a cursor, since the start
 }
 
-// waiters has the slots and the memory of waiting clients. Other requests use none of them, and waiters use no others.
+// waiters has the slots of waiting clients and their parts of the budget. Other requests use none of them, and waiters use no others.
 type waiters struct {
 	mostConns int
 	turns     *semaphore.Weighted // see maxWaitReads
-	own       Memory              // of requests and answers that are not shared
+	own       *Memory             // of requests and answers that are not shared
 	answers   *sharedAnswers
-	copies    *quota // of shared answers, in the buffers of connections
+	copies    *Memory // of shared answers, in the buffers of connections
 	resets    atomic.Uint64
 
 	mu    sync.Mutex  // guards the fields below
@@ -53,10 +53,10 @@ type waiters struct {
 
 // newWaiters returns the waiters of a node with a limit of client connections. They leave a tenth of these to other clients,
 // because the node closes only idle connections for new ones.
-func newWaiters(connections int) *waiters {
+func newWaiters(connections int, budget *Budget) *waiters {
 	return &waiters{
 		mostConns: max(1, connections*9/10), turns: semaphore.NewWeighted(maxWaitReads),
-		answers: newSharedAnswers(), copies: newQuota(maxCopiedBytes), conns: map[any]int{},
+		own: budget.NewMemory(MaxHeldBytes), answers: newSharedAnswers(budget), copies: budget.NewMemory(maxCopiedBytes), conns: map[any]int{},
 	}
 }
 
@@ -100,7 +100,7 @@ func (w *Watches) Stats() WaiterStats {
 	w.waiters.mu.Lock()
 	defer w.waiters.mu.Unlock()
 	s := w.waiters.stats
-	s.Bytes, s.Resets = w.waiters.answers.memory.held.Load(), w.waiters.resets.Load()
+	s.Bytes, s.Resets = w.waiters.answers.memory.Held(), w.waiters.resets.Load()
 	return s
 }
 
@@ -136,7 +136,7 @@ func (w *Waiter) Close() {
 
 // Reserve reserves n bytes until Close, and reports whether there were enough.
 func (w *Waiter) Reserve(n int64) bool {
-	if !w.waiters.own.Reserve(0, n) {
+	if !w.waiters.own.Grow(0, w.held, n) {
 		return false
 	}
 	w.held += n

@@ -46,7 +46,7 @@ func withWaiters(t *testing.T, test func(t *testing.T, row *oneRow, w *Watches, 
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		row := &oneRow{value: make([]byte, 2*freeBytes)}
-		w := NewWatches(row, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10)
+		w := NewWatches(row, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 		var all []*Waiter
 		test(t, row, w, func() *Waiter {
 			one, err := w.Admit(WaitingClient{Conn: "only", Encoding: row})
@@ -117,8 +117,8 @@ func TestWaitingReadsShareEqualValues(t *testing.T) {
 func TestLargeRowsWaitForMemory(t *testing.T) {
 	withWaiters(t, func(t *testing.T, row *oneRow, w *Watches, admit func() *Waiter) {
 		memory, large := w.waiters.answers.memory, row.value
-		memory.tryAcquire(maxSharedBytes)
-		time.AfterFunc(memoryWait*3/2, func() { memory.release(maxSharedBytes) })
+		memory.Add(maxSharedBytes)
+		time.AfterFunc(memoryWait*3/2, func() { memory.Release(maxSharedBytes) })
 		for _, step := range []struct {
 			value []byte
 			code  core.Code
@@ -169,7 +169,7 @@ func TestLimitsOfWaiters(t *testing.T) {
 		9:           func(i int) WaitingClient { return WaitingClient{Conn: i} },
 		5:           func(int) WaitingClient { return WaitingClient{Conn: 1, MostOnConn: 5} },
 	} {
-		w := NewWatches(nil, nil, 10)
+		w := NewWatches(nil, nil, 10, nil)
 		for i := range want + 1 {
 			_, _ = w.Admit(client(i))
 		}

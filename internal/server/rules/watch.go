@@ -41,11 +41,11 @@ type Watches struct {
 }
 
 // NewWatches returns the watches of a backend. subscribe returns a channel that its next notice for a topic closes.
-// connections is the node's limit of client connections.
-func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func()), connections int) *Watches {
+// connections is the node's limit of client connections. budget may be nil.
+func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func()), connections int, budget *Budget) *Watches {
 	stopping := make(chan struct{})
 	return &Watches{
-		backend: b, subscribe: subscribe, waiters: newWaiters(connections), stopping: stopping, groups: newDismissal(),
+		backend: b, subscribe: subscribe, waiters: newWaiters(connections, budget), stopping: stopping, groups: newDismissal(),
 		Stop: sync.OnceFunc(func() { close(stopping) }),
 	}
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
@@ -128,7 +129,9 @@ func (d *dev) config(i int) *dynamo.Config {
 	c.R, c.W = c.N/2+1, c.N/2+1
 	c.GossipInterval, c.LayoutDelay = devGossipInterval, devLayoutDelay
 	c.StorageEngine = "memory"
-	c.MaxMemoryBytes = dataLimit(memoryBytes() / int64(d.nodes)) // the nodes share one process
+	memory := memoryBytes() / int64(d.nodes) // the nodes share one process
+	c.MaxMemoryBytes = dataLimit(memory)
+	c.RequestMemoryBytes = settings.DefaultRequestMemory(memory)
 	if d.data != "" {
 		c.StorageEngine, c.StoragePath = "pebble", filepath.Join(d.data, fmt.Sprintf("n%d", i+1))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
 const (
@@ -79,6 +80,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	s.config.Logger = logger
 	s.checkCaches(memory, logger)
 	s.chooseShards(memory, logger)
+	s.config.RequestMemoryBytes = cmp.Or(s.config.RequestMemoryBytes, settings.DefaultRequestMemory(memory))
 	limitMemory(memory)
 	defer tuneCollector(memory)()
 	node, err := dynamo.NewNode(s.id, s.listen, s.config)
