@@ -34,7 +34,7 @@ func (h *Monitor) RefreshLatencies(now core.Now) {
 func (h *Monitor) RoundTrip(now core.Now, p *Peer, trip time.Duration, wall int64) {
 	// Heartbeats and the shards' reports arrive late, so they could be from before the connection has failed.
 	h.setRefuses(p, false)
-	if p.link.add(trip) {
+	if p.link.add(now.Mono-trip, trip) {
 		h.Revision++
 	}
 	h.compareClock(now, p, trip, wall)
@@ -85,10 +85,16 @@ func differs(old, now time.Duration) bool {
 type link struct {
 	latest [3]time.Duration // the newest first; 0: there were fewer
 	trip   time.Duration    // as published to the shards; 0 until there are three
+	sentAt time.Duration    // Mono of the request of the newest one
 }
 
-// add adds a round trip, and reports whether the published one has changed.
-func (l *link) add(trip time.Duration) (changed bool) {
+// add adds the round trip of a request that was sent at a Mono, and reports whether the published one has changed.
+func (l *link) add(sentAt, trip time.Duration) (changed bool) {
+	if sentAt <= l.sentAt && l.latest[0] != 0 {
+		// A repeated or overtaken answer says nothing about the link. Three of them would make a near peer seem distant.
+		return false
+	}
+	l.sentAt = sentAt
 	l.latest = [...]time.Duration{min(trip, maxTrip), l.latest[0], l.latest[1]}
 	shortest := slices.Min(l.latest[:])
 	if (shortest-l.trip).Abs() < minTripChange || !differs(l.trip, shortest) {

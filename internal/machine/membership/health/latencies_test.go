@@ -22,8 +22,22 @@ func TestLinkPublishesTheShortestRoundTrip(t *testing.T) {
 		{40 * ms, 40 * ms},
 	} {
 		before := l.trip
-		if changed := l.add(step.trip); l.trip != step.want || changed != (l.trip != before) {
+		if changed := l.add(time.Duration(i+1)*time.Hour, step.trip); l.trip != step.want || changed != (l.trip != before) {
 			t.Errorf("step %d: the round trip is %v, changed: %t; want %v", i, l.trip, changed, step.want)
 		}
+	}
+}
+
+// The network repeats three old answers. With their times, requests would wait seconds for a near peer, or for a dead one beside it.
+func TestLinkIgnoresAnswersToEarlierRequests(t *testing.T) {
+	var l link
+	for sentAt := time.Second; sentAt <= 3*time.Second; sentAt += time.Second {
+		l.add(sentAt, time.Millisecond)
+	}
+	for sentAt := time.Second; sentAt <= 3*time.Second; sentAt += time.Second {
+		l.add(sentAt, 10*time.Second)
+	}
+	if l.trip != 0 {
+		t.Errorf("the round trip is %v", l.trip)
 	}
 }
