@@ -135,7 +135,7 @@ func (k *redisKey) member(i int) []byte { return fmt.Appendf(nil, "%s.%d", k.nam
 type redisCommand struct {
 	words []string // without keys
 	on    int
-	other int // the second key of rename, msetnx and unless, which runs unlessScript; otherwise the same as on
+	other int // the second key of rename, msetnx, sunion and its like, and unless, which runs unlessScript; otherwise the same as on
 	// among is the number of members that follow may use, which runs followScript; otherwise 0.
 	among int
 }
@@ -276,6 +276,9 @@ func (r *redisRun) drawCommand(k *redisKey) redisCommand {
 	}
 	r.serial++
 	value := strconv.Itoa(1000 * r.serial)
+	if k.kind == redisSet && r.rng.IntN(2) == 0 {
+		return redisCommand{words: []string{pick(r.rng, "sunion", "sinter", "sdiff") + pick(r.rng, "", "store")}, on: on, other: other}
+	}
 	if r.rng.IntN(3) == 0 {
 		return redisCommand{words: []string{"follow", value}, on: on, other: on, among: k.members}
 	}
@@ -348,8 +351,10 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 		return r.script(k, followScript, [][]byte{key}, args[2:])
 	case "add":
 		return guardedAddition(key, c.words[1:], epoch+r.w.now)
-	case "rename":
+	case "rename", "sunion", "sinter", "sdiff":
 		args = append(args, other)
+	case "sunionstore", "sinterstore", "sdiffstore":
+		args = append(args, key, other)
 	case "msetnx":
 		args = append(args, other, args[2])
 	}

@@ -215,6 +215,8 @@ func (s *redisStore) follow(c redisCommand) string {
 // executeWith executes a command that has a second key.
 func (m *redisModel) executeWith(other *redisModel, words []string) string {
 	switch exists := m.kind != redisMissing; {
+	case !slices.Contains([]string{"rename", "msetnx", "unless"}, words[0]):
+		return m.combine(other, words[0])
 	case words[0] == "rename" && !exists:
 		return "ERR"
 	case words[0] == "rename":
@@ -229,6 +231,31 @@ func (m *redisModel) executeWith(other *redisModel, words []string) string {
 	}
 	m.set(words[1], nil, 0)
 	return "1"
+}
+
+// combine executes SUNION, SINTER or SDIFF. Their STORE forms replace the first set.
+func (m *redisModel) combine(other *redisModel, name string) string {
+	if m.isNot(redisSet) || other.isNot(redisSet) {
+		return redisWrongType
+	}
+	name, stores := strings.CutSuffix(name, "store")
+	result, count := redisModel{redisValue: redisValue{kind: redisSet}}, 0
+	for i := range redisFields {
+		first, second := m.fields[i] != "", other.fields[i] != ""
+		if map[string]bool{"sunion": first || second, "sinter": first && second, "sdiff": first && !second}[name] {
+			result.fields[i] = "member"
+			count++
+		}
+	}
+	switch {
+	case !stores:
+		return result.list()
+	case count == 0:
+		m.remove()
+	default:
+		m.redisValue, m.unchanged = result.redisValue, 0
+	}
+	return strconv.Itoa(count)
 }
 
 // execute executes a command that its client has sent at a time.
