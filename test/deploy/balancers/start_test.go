@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/test/internal/debian"
 )
 
 const (
@@ -59,7 +59,7 @@ func startNginxWith(t *testing.T, addrs []string, processes string) *balancer {
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		temporary += fmt.Sprintf("%s_temp_path %s;\n", kind, b.path(kind))
 	}
-	config := b.configure(t, "nginx/nginx.conf",
+	config := debian.Configure(t, files+"nginx/nginx.conf",
 		"user www-data;", "daemon off; "+processes, "worker_processes auto", "worker_processes 1", "shutdown_timeout 2m", "shutdown_timeout 1s",
 		"worker_rlimit_nofile 131072;", "", "waiters 30000", "waiters 5",
 		"/run/nginx.pid", b.path("pid"),
@@ -86,7 +86,7 @@ func startHAProxyFor(t *testing.T, addrs []string, watchers int) *balancer {
 	if len(addrs) > 3 {
 		failover = ""
 	}
-	config := b.configure(t, "haproxy/haproxy.cfg",
+	config := debian.Configure(t, files+"haproxy/haproxy.cfg",
 		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", fmt.Sprint("maxconn ", watchers+100), "gt 60000", fmt.Sprint("gt ", watchers),
 		"hard-stop-after 2m", "hard-stop-after 1s", "#>", failover, "10.1.0.4:7171", addrs[len(addrs)-1],
 		" port 9090", "", // the main address has /health too
@@ -124,31 +124,10 @@ func (b *balancer) dial(ctx context.Context, socket string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "unix", b.path(socket))
 }
 
-// configure copies a file of /deploy, replaces each old text by its new one, and returns the path of the copy.
-func (b *balancer) configure(t *testing.T, name string, oldNew ...string) string {
-	t.Helper()
-	text, err := os.ReadFile(files + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := 0; i < len(oldNew); i += 2 {
-		if !strings.Contains(string(text), oldNew[i]) {
-			t.Fatalf("%s does not have %q", name, oldNew[i])
-		}
-	}
-	if err := os.WriteFile(b.path("config"), []byte(strings.NewReplacer(oldNew...).Replace(string(text))), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return b.path("config")
-}
-
 // run starts a program of the packages, and waits until it listens.
 func (b *balancer) run(t *testing.T, name string, args ...string) {
 	t.Helper()
-	libraries, _ := filepath.Glob(unpacked(t, "usr/lib/*-linux-*")) // the pattern is valid
-	cmd := exec.CommandContext(t.Context(), unpacked(t, "usr/sbin/"+name), args...)
-	cmd.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}
-	p, err := procs.Start(name, cmd, nil)
+	p, err := procs.Start(name, debian.Command(t.Context(), unpacked(t, "."), "usr/sbin/"+name, args...), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
