@@ -194,6 +194,12 @@ redis-load: build ## measure rate limiters and a lock with 150 callers, beside R
 	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && REDIS_CLIENTS=$$clients REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 30m -run '^TestLoad$$/$(BENCH)' -load.time=5s
 
+.PHONY: applications-check
+applications-check: examples/python/.tools/installed examples/javascript/node_modules
+applications-check: build ## run five applications with their default Redis URL behind HAProxy, and compare them with Redis 7.2: make applications-check BENCH=Dapr
+	@cd test/redis && applications=$$(applications/install) && server=$$(./install-server) && REDIS_SERVER=$$server \
+		$(GO) test -count=1 -v -timeout 30m -run '^TestApplications$$/$(BENCH)' -applications.folder="$$applications" && libraries/lint applications
+
 .PHONY: cache-check
 cache-check: build ## overfill a limited database on small disks, and compare its hit rate with Redis 7.2: make cache-check BENCH=HitRate
 	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \

@@ -38,9 +38,19 @@ func startLoadRedis(t *testing.T) loadServers {
 	return loadServers{addrs: []string{addr.String()}, pids: []int{pid}}
 }
 
-// startLoadCluster starts three nodes, of which the clients use the first usedNodes. Unlike startNodes, it keeps the default
-// timeouts and has no proxies.
+// startLoadCluster starts three nodes, of which the clients use the first usedNodes.
 func startLoadCluster(t *testing.T, usedNodes int, settings []string) loadServers {
+	t.Helper()
+	nodes := startDefaultCluster(t, settings...)
+	servers := loadServers{addrs: nodes.Addrs()[:usedNodes]}
+	for _, n := range nodes {
+		servers.pids = append(servers.pids, n.Process().PID())
+	}
+	return servers
+}
+
+// startDefaultCluster starts three nodes. Unlike startNodes, it keeps the default timeouts and has no proxies.
+func startDefaultCluster(t *testing.T, settings ...string) procs.Cluster {
 	t.Helper()
 	nodes := procs.NewCluster(program, t.TempDir(), 3, settings...)
 	must(t, nodes.Start(t.Context(), procs.AnyPort))
@@ -49,16 +59,14 @@ func startLoadCluster(t *testing.T, usedNodes int, settings []string) loadServer
 	defer cancel()
 	must(t, nodes.Ready(ctx))
 
-	servers := loadServers{addrs: nodes.Addrs()[:usedNodes]}
 	for _, n := range nodes {
-		servers.pids = append(servers.pids, n.Process().PID())
 		t.Cleanup(func() {
 			if t.Failed() {
 				t.Logf("%s logged:\n%s", n.ID, n.Process().Stderr())
 			}
 		})
 	}
-	return servers
+	return nodes
 }
 
 // cpuTime returns the CPU time that some processes have used. It needs Linux.
