@@ -23,11 +23,7 @@ func TestLibraries(t *testing.T) {
 		"python.py":      {[]string{"python3"}, nil},
 		"node.js":        {[]string{"node"}, []string{"PUBSUB in database 0: the command does not exist here"}},
 		"Libraries.java": {[]string{"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"}, nil},
-		"php.php": {[]string{"php"}, []string{
-			"DEL in database 3: a script uses a key that is not in KEYS",
-			"FLUSHDB in database 1: databases 0 and 1 cannot be flushed",
-			"SUNIONSTORE in database 3: a script cannot call this command",
-		}},
+		"php.php":        {[]string{"php"}, []string{"FLUSHDB in database 1: databases 0 and 1 cannot be flushed"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startNodes(t, proxy.New(t, nil), "eu")

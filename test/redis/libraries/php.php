@@ -1,5 +1,5 @@
 <?php
-// Runs Symfony Lock and Laravel's cache, and two features that fail without an exception. The arguments are the addresses of the nodes.
+// Runs Symfony's locks and cache tags, and Laravel's cache. The arguments are the addresses of the nodes.
 
 declare(strict_types=1);
 
@@ -24,6 +24,16 @@ function check(mixed $want, mixed $got): void
 function symfonyLock(string $node): LockInterface
 {
     return (new LockFactory(new RedisStore(RedisAdapter::createConnection("redis://$node/1"))))->createLock('job', 600);
+}
+
+function symfonyTags(string $node): RedisTagAwareAdapter
+{
+    return new RedisTagAwareAdapter(RedisAdapter::createConnection("redis://$node/3"), 'app');
+}
+
+function countHits(RedisTagAwareAdapter $pool, array $names): int
+{
+    return count(array_filter(iterator_to_array($pool->getItems($names)), fn ($item) => $item->isHit()));
 }
 
 function laravelCache(string $node, int $database): Repository
@@ -53,8 +63,14 @@ $cache = laravelCache($argv[2], 1);
 $cache->put('a', 'stale', 600);
 check([true, 'stale'], [$cache->flush(), $cache->get('a')]);
 
-// The script that invalidates a tag uses keys that it does not declare.
-$pool = new RedisTagAwareAdapter(RedisAdapter::createConnection("redis://$argv[3]/3"), 'app');
-$pool->save($pool->getItem('price')->set('stale')->tag('shop'));
-@$pool->invalidateTags(['shop']);
-check('stale', $pool->getItem('price')->get());
+// The script that invalidates a tag finds its keys in a set, so it cannot declare them.
+[$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];
+$prices = array_map(fn (int $i) => "price$i", range(1, 500));
+foreach ($prices as $name) {
+    $writer->saveDeferred($writer->getItem($name)->set('stale')->tag('shop'));
+}
+$writer->saveDeferred($writer->getItem('weather')->set('sunny')->tag('news'));
+check([true, 500], [$writer->commit(), countHits($writer, $prices)]);
+check(true, $invalidator->invalidateTags(['shop', 'unused']));
+check([0, 'sunny'], [countHits($writer, $prices), $writer->getItem('weather')->get()]);
+check([true, false], [$invalidator->deleteItem('weather'), $writer->hasItem('weather')]);
