@@ -70,7 +70,7 @@ func (a application) runWithCluster(t *testing.T) {
 	a.checkRound(t, play, firstRound)
 
 	// Applications hide errors. A node forgets its refusals when it is killed, so look at them first.
-	eventually.Reaches(t, "the status has the refusals of all nodes", func() []string { return refusalsInStatus(t, nodes[0].Addr) },
+	eventually.Reaches(t, "the expected refusals in the status", func() []string { return refusalsAtAnyNode(t, nodes) },
 		func(shown []string) bool { return slices.Equal(shown, a.refused) })
 
 	for _, n := range nodes {
@@ -92,6 +92,15 @@ func (a application) checkRound(t *testing.T, play scenario, round string) {
 	t.Logf("the round %q took %v", round, time.Since(began).Round(time.Millisecond))
 }
 
+// refusalsAtAnyNode asks each node, because a node learns the refusals of the others with a delay.
+func refusalsAtAnyNode(t *testing.T, nodes procs.Cluster) (shown []string) {
+	for _, n := range nodes {
+		shown = append(shown, refusalsInStatus(t, n.Addr)...)
+	}
+	slices.Sort(shown)
+	return slices.Compact(shown)
+}
+
 // startHAProxy starts HAProxy with the shipped configuration, and returns its address for Redis clients.
 func startHAProxy(t *testing.T, nodes []string) (addr string) {
 	t.Helper()
@@ -110,6 +119,7 @@ func startHAProxy(t *testing.T, nodes []string) (addr string) {
 // awaitBalancer waits until HAProxy sends connections to all nodes. Otherwise the next kill could hit the only node that it uses.
 func awaitBalancer(t *testing.T, addr string, nodes procs.Cluster) {
 	t.Helper()
+	const maxProbes = 50 // more than the connections of any application's pools
 	for _, n := range nodes {
 		await(t, "HAProxy uses "+n.ID, func() error {
 			// HAProxy prefers the node with the fewest connections, so keep all of them open.
@@ -124,9 +134,6 @@ func awaitBalancer(t *testing.T, addr string, nodes procs.Cluster) {
 		})
 	}
 }
-
-// maxProbes is more than the connections of any application's pools.
-const maxProbes = 50
 
 // installed returns the path of a file that applications/install has installed.
 func installed(name string) string { return filepath.Join(*applicationsFolder, name) }
@@ -204,6 +211,7 @@ var dapr = application{
 
 var hocuspocus = application{
 	start: func(t *testing.T, redisAddr string) scenario {
+		// Node.js 20 needs the flag for the editors' connections.
 		env := []string{"NODE_PATH=" + installed("node_modules")}
 		return startScenario(t, "Hocuspocus", serverCommand(t, env, "node", "--experimental-websocket", "applications/hocuspocus.js", redisAddr))
 	},
