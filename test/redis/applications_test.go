@@ -205,8 +205,8 @@ var dapr = application{
 		"transaction of 5: 5 stored, 2 left", "transaction of 50: 50 stored, 47 left", "transaction of 200: 200 stored, 197 left",
 		"a record of the first round: paid with ETag 1",
 	},
-	// Dapr sends this command to find out whether the server has RedisJSON.
-	refused: []string{"JSON.GET in database 0: the command does not exist here"},
+	// Dapr sends JSON.GET to find out whether the server has RedisJSON.
+	refused: []string{"JSON.* in database 2: the command only inspects a server"},
 }
 
 var hocuspocus = application{

@@ -102,8 +102,11 @@ func outcome(err error) string {
 // useETags writes and deletes one record with current and outdated ETags.
 func (r *round) useETags(ctx context.Context) {
 	key := r.name + "||order"
+
+	// With this content type, Dapr would use RedisJSON unless the server has answered JSON.GET with "unknown command".
+	options := map[string]string{"ttlInSeconds": "3600", "contentType": "application/json"}
 	set := func(value string, etag *string) string {
-		request := &state.SetRequest{Key: key, Value: []byte(value), ETag: etag, Metadata: map[string]string{"ttlInSeconds": "3600"}}
+		request := &state.SetRequest{Key: key, Value: []byte(value), ETag: etag, Metadata: options}
 		request.Options.Consistency = state.Strong
 		return outcome(r.store.Set(ctx, request))
 	}
