@@ -1,6 +1,7 @@
 // Runs two Hocuspocus servers with one database, and an editor at each. The argument is the address
 // of Redis. For each name of a round on the standard input, it prints the name and the results.
 
+const { once } = require("node:events");
 const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Redis } = require("@hocuspocus/extension-redis");
@@ -18,9 +19,6 @@ const locked = new Set();
 async function startServer() {
   const redis = new Redis({ host: HOST, port: Number(PORT), lockTimeout: PATIENCE });
   const server = new Server({
-    address: "127.0.0.1",
-    port: 0,
-    quiet: true,
     debounce: 10,
     extensions: [redis],
     // These hooks run after those of the extension, which takes and releases the lock.
@@ -32,7 +30,8 @@ async function startServer() {
       locked.delete(documentName);
     },
   });
-  await server.listen();
+  // The method server.listen ignores the option address, and listens on all interfaces.
+  await once(server.httpServer.listen(0, "127.0.0.1"), "listening");
   return { redis, url: `ws://127.0.0.1:${server.address.port}` };
 }
 
