@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -65,8 +66,8 @@ func (a application) runWithRedis(t *testing.T) {
 func (a application) runWithCluster(t *testing.T) {
 	nodes := startDefaultCluster(t, "--redis-database-0", "2")
 	awaitGuardedKeys(t, nodes)
-	balancer := startHAProxy(t, nodes.Addrs())
-	play := a.start(t, balancer)
+	haproxy, addr := startHAProxy(t, nodes.Addrs())
+	play := a.start(t, addr)
 	a.checkRound(t, play, firstRound)
 
 	// Applications hide errors. A node forgets its refusals when it is killed, so look at them first.
@@ -75,10 +76,13 @@ func (a application) runWithCluster(t *testing.T) {
 
 	for _, n := range nodes {
 		must(t, n.Kill())
+
+		// A command can fail until HAProxy has closed the node's connections. LiteLLM then allows a request without counting it.
+		awaitServerState(t, haproxy, n.ID, "DOWN")
 		a.checkRound(t, play, "without-"+n.ID)
 		restart(t, n)
 		awaitGuardedKeys(t, nodes)
-		awaitBalancer(t, balancer, nodes)
+		awaitServerState(t, haproxy, n.ID, "UP")
 	}
 	a.checkRound(t, play, "last")
 }
@@ -101,8 +105,8 @@ func refusalsAtAnyNode(t *testing.T, nodes procs.Cluster) (shown []string) {
 	return slices.Compact(shown)
 }
 
-// startHAProxy starts HAProxy with the shipped configuration, and returns its address for Redis clients.
-func startHAProxy(t *testing.T, nodes []string) (addr string) {
+// startHAProxy starts HAProxy with the shipped configuration, and also returns its address for Redis clients.
+func startHAProxy(t *testing.T, nodes []string) (haproxy *procs.Process, addr string) {
 	t.Helper()
 	addrs := freeAddrs(t, 2)
 	config := debian.Configure(t, "../../deploy/haproxy/haproxy.cfg",
@@ -111,28 +115,19 @@ func startHAProxy(t *testing.T, nodes []string) (addr string) {
 		" port 9090", "", // the main address has /health too
 		"bind :6379", "bind "+addrs[0], "bind :8080", "bind "+addrs[1],
 		"10.0.0.1:7171", nodes[0], "10.0.0.2:7171", nodes[1], "10.0.0.3:7171", nodes[2])
-	haproxy := startServer(t, "HAProxy", debian.Command(context.WithoutCancel(t.Context()), installed("debian"), "usr/sbin/haproxy", "-f", config))
+	haproxy = startServer(t, "HAProxy", debian.Command(context.WithoutCancel(t.Context()), installed("debian"), "usr/sbin/haproxy", "-f", config))
 	awaitListener(t, haproxy, addrs[0])
-	return addrs[0]
+	return haproxy, addrs[0]
 }
 
-// awaitBalancer waits until HAProxy sends connections to all nodes. Otherwise the next kill could hit the only node that it uses.
-func awaitBalancer(t *testing.T, addr string, nodes procs.Cluster) {
+// awaitServerState waits until the latest state that HAProxy has logged for a node's Redis connections is the wanted one.
+func awaitServerState(t *testing.T, haproxy *procs.Process, node, want string) {
 	t.Helper()
-	const maxProbes = 50 // more than the connections of any application's pools
-	for _, n := range nodes {
-		await(t, "HAProxy uses "+n.ID, func() error {
-			// HAProxy prefers the node with the fewest connections, so keep all of them open.
-			for range maxProbes {
-				db := connect(t, "tcp", addr, 0)
-				defer func() { _ = db.Close() }()
-				if db.InfoMap(t.Context(), "dynamo").Item("Dynamo", "node") == n.ID {
-					return nil
-				}
-			}
-			return fmt.Errorf("none of %d connections has reached it", maxProbes)
-		})
-	}
+	change := regexp.MustCompile(`Server tcp/` + node + ` is (\w+)`)
+	eventually.True(t, "HAProxy logs that "+node+" is "+want, func() bool {
+		changes := change.FindAllStringSubmatch(haproxy.Stderr(), -1)
+		return len(changes) > 0 && changes[len(changes)-1][1] == want
+	})
 }
 
 // installed returns the path of a file that applications/install has installed.
