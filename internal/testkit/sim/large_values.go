@@ -22,6 +22,10 @@ const (
 
 	// paddedBytesPerRun ends the padding when the nodes have sent so much of it, because each round copies the value several times.
 	paddedBytesPerRun = 1 << 30
+
+	// rateFactor raises the limit of background work, which plans choose for tiny values. At their lowest limit, one read of the
+	// largest value keeps a slot for four minutes, which is longer than the checks wait for other background work.
+	rateFactor = 128
 )
 
 // LargeValueStats counts what has happened to large guarded values.
@@ -36,6 +40,7 @@ type LargeValueStats struct {
 func (p *Plan) WithLargeValues() *Plan {
 	if p.Guarded != nil {
 		p.Guarded.LargeValues = true
+		p.Admission.BytesPerSecond *= rateFactor
 	}
 	return p
 }
