@@ -67,8 +67,8 @@ lint: ## run the linters of .golangci.yml, which also check the formatting; the 
 	@$(RARE_GC) $(LINT) run ./...
 	@$(MAKE) --no-print-directory deadcode
 
-# Only Windows calls RetryOpen, and only the module bench/peers uses shop.go. Users call the public packages.
-USED_ELSEWHERE := RetryOpen|busyOnOpen|ops/bench/shop.go
+# Only Windows calls RetryOpen, and only other modules use shop.go and debian.go. Users call the public packages.
+USED_ELSEWHERE := RetryOpen|busyOnOpen|ops/bench/shop.go|test/internal/debian/debian.go
 SUITE_TAGS := $(shell sed -n 's/.*build-tags: \[\(.*\)\].*/\1/p' .golangci.yml | tr -d ' ')
 
 .PHONY: deadcode
