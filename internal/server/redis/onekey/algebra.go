@@ -55,7 +55,8 @@ func replyWith(op setOperation) atomicHandler {
 	}
 }
 
-// storeResult returns the handler of SUNIONSTORE and its like. The result replaces the first key, whatever its type, and has no TTL.
+// storeResult returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE. The result replaces the first key, whatever its
+// type, and has no TTL.
 func storeResult(name string, op setOperation) atomicHandler {
 	return func(vs Values, keys [][]byte, env Env) Reply {
 		members, line := op.apply(vs, keys[1:])
