@@ -143,7 +143,7 @@ func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
 	}
 }
 
-// wake ends the rounds that have no majority without the peer. It pings again until the peer answers or is dead.
+// wake lets the requests and rounds go on without the peer. It pings again until the peer answers or is dead.
 func (c *contact) wake(now core.Now, out *core.Out) {
 	if now.Mono < min(c.graceUntil, c.m.busyUntil) {
 		// All owners copy and store a large value at the same time, which can stall each of them on a loaded machine. If they
@@ -157,6 +157,7 @@ func (c *contact) wake(now core.Now, out *core.Out) {
 	// Under overload the answer to a ping waits behind others. If the peer counted as silent then, requests would fail for
 	// lack of a majority, although all owners work.
 	onlyLate := running && c.heard
+	wasSilent := c.silent
 	c.silent = running && !onlyLate
 	if running {
 		c.ping(now, c.key, out)
@@ -166,6 +167,9 @@ func (c *contact) wake(now core.Now, out *core.Out) {
 	}
 	if onlyLate {
 		return
+	}
+	if c.silent && !wasSilent {
+		m.endPatience(now, c.node)
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.rounds)) {
 		if r := m.rounds[key]; r.step != pausing && r.find(c.node) != nil && r.find(c.node).answer == awaited {

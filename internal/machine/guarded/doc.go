@@ -3,12 +3,15 @@
 // goroutines, locks, clock or IO. README.md has the protocol and its rules.
 //
 //	request.go      a client's request, which this node passes to the first live owner
+//	patience.go     for how long it waits for that owner
 //	queue.go        how many of these requests run, while the others wait
 //	contact.go      whether a peer answers, and its clock
 //	round.go        the proposer: one round for all requests that wait for a key
 //	read.go         a read asks only a majority, and begins at any owner
 //	short.go        a write at the first owner asks both questions at once
 //	large.go        requests and rounds wait for the transfer of a large value
+//	largecreate.go  a create reads a key with a large value first
+//	largestate.go   rounds send and copy a large value as rarely as possible
 //	turn.go         a write that has lost again and again gets its turn
 //	poll.go         one question to all owners, and the count of their votes
 //	state.go        what a round decides: the value, and the outcomes of recent writes

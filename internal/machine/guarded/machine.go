@@ -80,8 +80,8 @@ type Machine struct {
 	serial  uint64              // of the latest write
 	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
 	answers []ownAnswer         // that they get at the end of this step
-	usual   time.Duration       // their mean duration lately
-	owners  []id.Node           // memory for ownersOf
+	usual   usualTime
+	owners  []id.Node // memory for ownersOf
 	// This shard asks the members to agree on format until the Mono formatTill.
 	format     core.Format
 	formatTill time.Duration

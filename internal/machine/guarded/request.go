@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -17,14 +16,6 @@ import (
 const (
 	// maxRequests limits the requests of clients in a shard, and the proposals in its rounds.
 	maxRequests = 16384
-
-	// A request asks the next node if one has not answered within three times the usual time, between these limits. A
-	// repeat does no harm, so this is how long callers pause when the first owner of their key fails.
-	minPatience = 60 * time.Millisecond
-	maxPatience = time.Second
-
-	// tripsPerRequest is the number of round trips that a forwarded write may need.
-	tripsPerRequest = 4
 
 	// avoidFor is for how long requests avoid a node that has not answered, unless it is heard.
 	avoidFor = time.Second
@@ -249,34 +240,6 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	m.wakeAt(&r.ticket, min(due, r.Deadline))
 }
 
-// patience returns for how long the request waits for a peer.
-func (r *request) patience(now core.Now, n id.Node) time.Duration {
-	peer, _ := r.m.view.Peer(n)
-	work := min(max(minPatience, 3*r.m.usual), maxPatience) + peercall.Transfer(r.Size(), 0)
-	if now.Mono < r.m.busyUntil {
-		// A large value stalls the proposer for a moment. The next owner would be no faster, and their rounds would compete.
-		work = max(work, r.m.config.PeerTimeout)
-	}
-	// Even a proposer in this datacentre waits for distant owners. If the request went on too early, two proposers would compete.
-	trips := peer.Trip + tripsPerRequest*r.m.longestTrip(r.partition)
-	half := (r.Deadline - now.Mono) / 2
-	if work+trips > half && r.m.hasNearMajority(r.partition, n, half/tripsPerRequest) {
-		// One distant or cut-off owner must not use up the request's time, if the other owners can decide in the rest of it.
-		return max(work, half)
-	}
-	return work + trips
-}
-
-// hasNearMajority reports whether a majority of a partition's owners is within a round trip of this node, not counting one peer.
-func (m *Machine) hasNearMajority(p ring.Partition, except id.Node, trip time.Duration) bool {
-	owners := m.ownersOf(p)
-	near := countFunc(owners, func(n id.Node) bool {
-		peer, reached := m.reach(n)
-		return n != except && reached && peer.Trip <= trip
-	})
-	return 2*near > len(owners)
-}
-
 // noteAnswer notes that a node will not begin one of the writes that it was sent.
 func (r *request) noteAnswer(from id.Node) {
 	if i := slices.IndexFunc(r.unanswered, func(w sentWrite) bool { return w.to == from }); i >= 0 {
@@ -407,7 +370,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		r.endCheck(now, &a.Value, out)
 	case isResult(a.Code):
 		if !r.Guarded.Step.Is(core.WaitStep) { // its time says nothing about the proposer
-			r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
+			r.m.usual.add(now, now.Mono-r.began)
 		}
 		// Further commands for the key may wait behind this one, and need the rest of the timeout.
 		if delay := min(a.Delay, core.MaxCacheDelay, (r.Deadline-now.Mono)/4); delay > 0 {

@@ -382,7 +382,7 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 	case !r.majority(mayVote):
 		r.retry(now, out)
 	case won || r.has(outbid) || r.has(refused): // the missing votes may be those of a node that has failed
-		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+now.Mono-r.asked+r.m.usual+firstPause<<min(r.tries, 8)))
+		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+now.Mono-r.asked+r.m.usual.mean+firstPause<<min(r.tries, 8)))
 	}
 }
 

@@ -1,0 +1,88 @@
+package guarded
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// askOwners sends a question to the voters that are spare. An owner that has forwarded a large write does not get its value back.
+func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
+	accept, isAccept := question.(*core.Accept)
+	if p := r.writerOfLargeValue(); isAccept && p != nil {
+		if v := r.find(p.from.From); v != nil && v.answer == spare {
+			withoutValue := *accept
+			withoutValue.State = accept.State[:len(accept.State)-len(r.next.value.Data)]
+			withoutValue.DataOf, withoutValue.DataStart = p.from.Req, p.start
+			r.m.askVoter(now, &r.ticket, &r.poll, v, &withoutValue, out)
+		}
+	}
+	r.m.askSpares(now, &r.ticket, &r.poll, question, out)
+}
+
+// writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
+func (r *rounds) writerOfLargeValue() *proposal {
+	data := r.next.value.Data
+	isRepeat := r.tries > 0 || r.short.failed // the peer may have refused the round, because its request has ended
+	if !isLarge(len(data)) || isRepeat {
+		return nil
+	}
+	for _, p := range r.running {
+		if p.from != nil && p.Write != nil && isSameMemory(p.Write.Value.Data, data) {
+			return p
+		}
+	}
+	return nil
+}
+
+// completed returns an Accept with the data that it has left out, and the buffer of its state if this node has one. ok is false if this
+// node no longer has the request with that data.
+func (m *Machine) completed(q *core.Accept) (_ *core.Accept, _ stateBuffer, ok bool) {
+	if q.DataOf == 0 {
+		return q, m.takeBuffer(q), true
+	}
+	if q.DataStart != m.config.Start {
+		// A request of this process may have the same ID. Its value would be stored under the ballot of another one.
+		return q, nil, false
+	}
+	r, ok := m.tasks[q.DataOf].(*request)
+	if !ok || r.key.Compare(q.Key) != 0 {
+		return q, nil, false
+	}
+	buffer := newStateBuffer(q.State, r.Guarded.Write.Value.Data)
+	whole := *q
+	whole.State = buffer.state()
+	return &whole, buffer, true
+}
+
+// takeBuffer returns the buffer of a state that this node has proposed, once. Otherwise it returns nil.
+func (m *Machine) takeBuffer(q *core.Accept) stateBuffer {
+	r := m.rounds[string(q.Key.Data())]
+	if r == nil || !r.buffer.has(q.State) {
+		return nil
+	}
+	buffer := r.buffer
+	r.buffer = nil
+	return buffer
+}
+
+// stateBuffer has a large state behind maxHeadBytes that are free, so that one record can be made of it without a copy.
+type stateBuffer []byte
+
+func newStateBuffer(withoutData, data []byte) stateBuffer {
+	return slices.Concat(make([]byte, maxHeadBytes), withoutData, data)
+}
+
+func (b stateBuffer) state() []byte { return b[maxHeadBytes:] }
+
+// has reports whether a state is in the memory of b, which may be nil.
+func (b stateBuffer) has(state []byte) bool { return b != nil && isSameMemory(b.state(), state) }
+
+// withHead writes the head of a record before the state, and returns that record.
+func (b stateBuffer) withHead(head []byte) []byte {
+	encoded := b[maxHeadBytes-len(head):]
+	copy(encoded, head)
+	return encoded
+}
+
+func isSameMemory(a, b []byte) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }

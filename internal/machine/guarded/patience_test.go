@@ -1,0 +1,75 @@
+package guarded
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// slowCluster returns a cluster in which the requests of d have taken almost maxPatience, and the owners in the order in which
+// d asks them.
+func slowCluster(t *testing.T) (c *cluster, first, others string) {
+	t.Helper()
+	c = newCluster(t, "abc")
+	_, first, second, third := c.forward()
+	c.Deliver(among("abcd"))
+	for range 32 {
+		c.readAfter(maxPatience * 9 / 10)
+	}
+	return c, first, second + third
+}
+
+// readAfter reads at d, and delivers the messages after a delay.
+func (c *cluster) readAfter(delay time.Duration) {
+	c.t.Helper()
+	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.Now += delay
+	if c.Deliver(among("abcd")); !r.won() {
+		c.t.Fatalf("a read has ended with %v", r.Code)
+	}
+}
+
+// wantPause checks for how long a read at d waits if only some nodes answer.
+func (c *cluster) wantPause(nodes string, limit time.Duration) {
+	c.t.Helper()
+	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	if c.run("d"+nodes, limit); !r.won() {
+		c.t.Errorf("the read has the code %v after %v", r.Code, limit)
+	}
+}
+
+func TestFewFastRequestsEndTheLongPatience(t *testing.T) {
+	c, _, others := slowCluster(t)
+	for range 5 {
+		c.Now += 3 * time.Second
+		c.readAfter(0)
+	}
+	c.wantPause(others, 2*minPatience)
+}
+
+func TestIdleTimeEndsTheLongPatience(t *testing.T) {
+	c, _, others := slowCluster(t)
+	c.Now += 15 * time.Second
+	c.wantPause(others, peerTimeout+minPatience)
+}
+
+func TestRareSlowRequestsKeepTheLongPatience(t *testing.T) {
+	c, _, _ := slowCluster(t)
+	for range 5 {
+		c.Now += 3 * time.Second
+		c.readAfter(maxPatience / 2)
+	}
+	c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	if c.run("d", maxPatience/2); c.nodes["d"].counters.Repeated > 0 {
+		t.Error("a request has asked the next owner within the usual time")
+	}
+}
+
+func TestRequestsLeaveASilentProposer(t *testing.T) {
+	c, _, others := slowCluster(t)
+	c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.run("d"+others, maxPatience*9/10)
+	// The first read pings the proposer after maxPatience.
+	c.wantPause(others, maxPatience/10+peerTimeout+minPatience)
+}
