@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+	"golang.org/x/time/rate"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -21,9 +22,9 @@ const (
 	firstPeers = 3
 	firstTime  = 50 * time.Millisecond
 
-	// A node sends one request per askInterval on average, and saves up for askBurst: 2,000 per second, and 1,000 at once.
-	askInterval = 500 * time.Microsecond
-	askBurst    = 500 * time.Millisecond
+	// These limit the requests of a node, so that a flood of unknown SHAs is not multiplied by the size of the cluster.
+	asksPerSecond = 2000
+	asksAtOnce    = id.MaxMembers
 
 	// flushPause delays the reply to SCRIPT FLUSH. See Fetcher.Flush.
 	flushPause = 50 * time.Millisecond
@@ -44,11 +45,13 @@ type Fetcher struct {
 	engine   *Engine
 	peers    Peers              // nil: there are none
 	searches singleflight.Group // by SHA; the result is the time at which the search began
-	budget   askBudget
+	asks     *rate.Limiter
 }
 
 // NewFetcher returns a Fetcher. peers may be nil.
-func NewFetcher(engine *Engine, peers Peers) *Fetcher { return &Fetcher{engine: engine, peers: peers} }
+func NewFetcher(engine *Engine, peers Peers) *Fetcher {
+	return &Fetcher{engine: engine, peers: peers, asks: rate.NewLimiter(asksPerSecond, asksAtOnce)}
+}
 
 // Serve answers the requests of peers until ctx ends.
 func (f *Fetcher) Serve(ctx context.Context) {
@@ -138,7 +141,7 @@ func (f *Fetcher) firstOffer(sha string, ask *core.ScriptAsk) *offer {
 	offers := make(chan *offer, len(peers))
 	pending := 0
 	askGroup := func(group []id.Node, giveUp <-chan time.Time) *offer {
-		if f.budget.take(len(group)) {
+		if f.asks.AllowN(time.Now(), len(group)) {
 			for _, peer := range group {
 				asking.Go(func() { offers <- f.askPeer(ctx, peer, sha, ask) })
 			}
@@ -182,23 +185,4 @@ func (f *Fetcher) askPeer(ctx context.Context, peer id.Node, sha string, ask *co
 		return nil
 	}
 	return &offer{reply.Source, loadedAt}
-}
-
-// askBudget limits the rate of requests to peers, so that a flood of unknown SHAs is not multiplied by the size of the cluster.
-type askBudget struct {
-	mu        sync.Mutex
-	paidUntil time.Time // when the requests so far would end if each took askInterval
-}
-
-// take reports whether n more requests may be sent, and counts them if so.
-func (b *askBudget) take(n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	now := time.Now()
-	debt := max(0, b.paidUntil.Sub(now))
-	if debt >= askBurst {
-		return false
-	}
-	b.paidUntil = now.Add(debt + time.Duration(n)*askInterval)
-	return true
 }

@@ -179,10 +179,10 @@ func TestFloodOfUnknownSHAs(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		misses.Wait()
-		if most := int64((time.Since(began)+askBurst)/askInterval) + 100; peers.asks.Load() > most {
+		if most := int64(time.Since(began).Seconds()*asksPerSecond) + asksAtOnce; peers.asks.Load() > most {
 			t.Errorf("the node has sent %d requests; at most %d are allowed", peers.asks.Load(), most)
 		}
-		time.Sleep(askBurst)
+		time.Sleep(time.Second * asksAtOnce / asksPerSecond)
 		peers.nodes[99].Load([]byte(wanted))
 		if f.Fetch(wantedSHA) == nil {
 			t.Error("the script was not found after the flood")
