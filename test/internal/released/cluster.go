@@ -14,12 +14,17 @@ import (
 // patience is the time limit for waiting. It is much longer than any wait should take.
 const patience = 5 * time.Minute
 
+// withLowThresholds adds free-space thresholds to a node's arguments, so that its answers do not depend on the machine's disk.
+func withLowThresholds(args []string) []string {
+	return append([]string{"--room-low-bytes", "67108864", "--room-full-bytes", "33554432"}, args...)
+}
+
 // NewCluster returns three nodes with N=2, so that there is a fallback for each key.
 func NewCluster(program, folder string, args ...string) procs.Cluster {
 	return procs.NewCluster(program, folder, 3, append([]string{
 		"--n", "2", "--r", "2", "--w", "2", "--partitions", "16", "--shards", "2",
 		"--layout-delay", "0s", "--gossip-interval", "100ms", "--anti-entropy-interval", "300ms", "--request-timeout", "1m",
-	}, args...)...)
+	}, withLowThresholds(args)...)...)
 }
 
 // Start starts a cluster and waits until it is stable. The caller must close it, also after an error.
@@ -34,7 +39,7 @@ func Start(ctx context.Context, c procs.Cluster, listen string) error {
 func StartAlone(ctx context.Context, program, folder string, args ...string) (*procs.Node, error) {
 	n := procs.NewCluster(program, folder, 1, append([]string{
 		"--n", "1", "--r", "1", "--w", "1", "--partitions", "16", "--layout-delay", "0s", "--request-timeout", "1m",
-	}, args...)...)[0]
+	}, withLowThresholds(args)...)...)[0]
 	if err := n.Start(ctx, procs.AnyPort); err != nil {
 		return nil, err
 	}
