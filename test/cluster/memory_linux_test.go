@@ -44,17 +44,21 @@ const (
 
 // stall says what the clients do. None of them reads a reply.
 type stall struct {
-	writes bool // the requests are puts, and otherwise gets
-	cutAt  int  // bytes after which a client sends nothing more; 0: it sends all
+	members int  // of the cluster
+	writes  bool // the requests are puts, and otherwise gets
+	cutAt   int  // bytes after which a client sends nothing more; 0: it sends all
 }
 
 // TestStalledClientsOfSmallNode checks that the memory of a node is enough for clients that do not read their replies.
 func TestStalledClientsOfSmallNode(t *testing.T) {
 	for name, how := range map[string]stall{
-		"writes": {writes: true}, "reads": {}, "partial writes": {writes: true, cutAt: stalledValue * 9 / 10},
+		"writes":              {members: 1, writes: true},
+		"reads":               {members: 1},
+		"partial writes":      {members: 1, writes: true, cutAt: stalledValue * 9 / 10},
+		"writes in a cluster": {members: 3, writes: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSmallNode(t)
+			s := newSmallNode(t, how.members)
 			for i := range stalledKeys {
 				until(t, "a large value to be written", func() error { return s.putRedis(fmt.Sprint("large", i)) })
 			}
@@ -72,7 +76,7 @@ func TestStalledClientsOfSmallNode(t *testing.T) {
 
 // TestLargestValueOnSmallNode checks that a value which exceeds an interface's share of the memory can be written and read.
 func TestLargestValueOnSmallNode(t *testing.T) {
-	s := newSmallNode(t, "--max-value-bytes", "16MiB")
+	s := newSmallNode(t, 1, "--max-value-bytes", "16MiB")
 	s.value = bytes.Repeat(s.value, 16)
 	// A request may have to be repeated, because the node releases the memory of the previous one after its reply.
 	for name, put := range s.puts() {
@@ -102,21 +106,30 @@ func TestLargestValueOnSmallNode(t *testing.T) {
 // smallNode is a node with little memory.
 type smallNode struct {
 	*process
-	value []byte // cannot be compressed
-	kv    dynamov1.KVClient
+	members []*process // of its cluster
+	value   []byte     // cannot be compressed
+	kv      dynamov1.KVClient
 }
 
-func newSmallNode(t *testing.T, args ...string) *smallNode {
+// newSmallNode starts a cluster of small nodes, in which each has all keys, and returns the first one.
+func newSmallNode(t *testing.T, members int, args ...string) *smallNode {
 	t.Helper()
-	args = append(args, "--n", "1", "--r", "1", "--w", "1", "--layout-delay", "200ms", "--request-timeout", patientRequest.String())
-	s := &smallNode{process: newProcess(t, "n1", t.TempDir(), args...), value: make([]byte, stalledValue)}
+	majority := strconv.Itoa(members/2 + 1)
+	args = append(args, "--n", strconv.Itoa(members), "--r", majority, "--w", majority, "--layout-delay", "200ms", "--request-timeout", patientRequest.String())
+	s := &smallNode{value: make([]byte, stalledValue)}
 	_, _ = rand.Read(s.value) // it never returns an error
-	s.Spawn = func(cmd *exec.Cmd) error {
-		cmd.Env = append(cmd.Environ(), fmt.Sprint("GOMEMLIMIT=", smallNodeBytes))
-		return cmd.Start()
+	for i := range members {
+		p := newProcess(t, fmt.Sprint("n", i+1), t.TempDir(), args...)
+		p.Spawn = func(cmd *exec.Cmd) error {
+			cmd.Env = append(cmd.Environ(), fmt.Sprint("GOMEMLIMIT=", smallNodeBytes))
+			return cmd.Start()
+		}
+		p.start(ownHost() + ":0")
+		s.members = append(s.members, p)
+		args = append(args, "--join", p.Addr)
 	}
-	s.start(ownHost() + ":0")
-	s.awaitMembers(1)
+	awaitSettled(s.members)
+	s.process = s.members[0]
 	conn, err := grpc.NewClient(s.Addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
@@ -196,10 +209,12 @@ func (s *smallNode) awaitLargeWrites() {
 
 func (s *smallNode) checkPeak() {
 	s.t.Helper()
-	peak := peakMemory(s.t, s.process)
-	s.t.Logf("the node has used %d MiB", peak>>20)
-	if peak > smallNodeBytes {
-		s.t.Errorf("the node has exceeded its limit of %d MiB", smallNodeBytes>>20)
+	for _, p := range s.members {
+		peak := peakMemory(s.t, p)
+		s.t.Logf("%s has used %d MiB", p.ID, peak>>20)
+		if peak > smallNodeBytes {
+			s.t.Errorf("%s has exceeded its limit of %d MiB", p.ID, smallNodeBytes>>20)
+		}
 	}
 }
 

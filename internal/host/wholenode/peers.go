@@ -28,6 +28,7 @@ func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers
 	t, err := transport.New(transport.Options{
 		Self: s.id, Handler: h, Mono: mono, Carrier: carriers[s.options.Transport],
 		Logger: s.logger, Dial: s.dialPeer, DialAt: s.dialPeerAt, Rule: s.options.PeerRule, ConnectFailed: h.ConnectFailed,
+		QueueBytes: s.options.RequestMemory, // the writes that the budget admits fit in, but not all answers to a burst of large reads
 	})
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ type peer struct {
 
 // newPeer returns a peer without a connection.
 func newPeer(t *Transport, addr string) *peer {
-	p := &peer{t: t, addr: addr, queue: newQueue(), redial: make(chan struct{}, 1)}
+	p := &peer{t: t, addr: addr, queue: newQueue(t.options.QueueBytes), redial: make(chan struct{}, 1)}
 	p.pace.rng = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	p.splitter.message = rand.Uint64()
 	return p

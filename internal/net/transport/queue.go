@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"cmp"
+	"math"
 	"sync"
 	"time"
 
@@ -35,7 +37,9 @@ const (
 // queue is the queue for one peer. Any goroutine may call Put, but only one may take. Use
 // newQueue.
 type queue struct {
-	wake chan struct{} // capacity 1; signals that there may be something to take
+	wake       chan struct{} // capacity 1; signals that there may be something to take
+	smallLimit int           // of bytes
+	largeLimit int           // of largeBytes
 
 	mu         sync.Mutex
 	items      []item // the elements from head on are waiting
@@ -53,8 +57,11 @@ type item struct {
 	size     int
 }
 
-// newQueue returns an empty queue.
-func newQueue() *queue { return &queue{wake: make(chan struct{}, 1)} }
+// newQueue returns an empty queue. limit is Options.QueueBytes.
+func newQueue(limit int64) *queue {
+	limit = cmp.Or(limit, math.MaxInt64)
+	return &queue{wake: make(chan struct{}, 1), smallLimit: int(min(limit, maxQueueBytes)), largeLimit: int(min(limit, maxLargeBytes))}
+}
 
 // Put adds a copy of e and reports whether it was accepted. It is refused if the queue is
 // full or closed, or if e is larger than any message may be. The caller must then call
@@ -79,9 +86,9 @@ func (q *queue) put(e *core.Envelope, size int) bool {
 	if size > wire.MaxUnsplitBytes {
 		return q.putLarge(e, size)
 	}
-	mostEnvelopes, mostBytes := MaxEnvelopes, maxQueueBytes
+	mostEnvelopes, mostBytes := MaxEnvelopes, q.smallLimit
 	if _, published := e.Msg.(*core.Published); published { // a slow link does not slow publishers down, so they would fill the queue
-		mostEnvelopes, mostBytes = MaxEnvelopes/2, maxQueueBytes/4
+		mostEnvelopes, mostBytes = MaxEnvelopes/2, q.smallLimit/4
 	}
 	if q.closed || len(q.items)-q.head >= mostEnvelopes || q.bytes+size > mostBytes {
 		return false
@@ -97,7 +104,7 @@ func (q *queue) put(e *core.Envelope, size int) bool {
 
 // putLarge adds a large envelope.
 func (q *queue) putLarge(e *core.Envelope, size int) bool {
-	if q.closed || q.largeBytes > 0 && q.largeBytes+size > maxLargeBytes {
+	if q.closed || q.largeBytes > 0 && q.largeBytes+size > q.largeLimit {
 		return false
 	}
 	q.large = append(q.large, item{envelope: *e, size: size})
@@ -183,7 +190,7 @@ func (b *batch) fits(e *core.Envelope, bytes int) bool {
 }
 
 // TakeLarge takes the first large envelope and reports whether there was one. Its size
-// counts for maxLargeBytes until Release is called with it.
+// counts for largeLimit until Release is called with it.
 func (q *queue) TakeLarge() (e core.Envelope, size int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -198,7 +205,7 @@ func (q *queue) TakeLarge() (e core.Envelope, size int, ok bool) {
 	return first.envelope, first.size, true
 }
 
-// Release removes the size of a large envelope from the count for maxLargeBytes.
+// Release removes the size of a large envelope from the count for largeLimit.
 func (q *queue) Release(size int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

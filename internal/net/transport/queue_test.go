@@ -30,7 +30,7 @@ func put(tb testing.TB, q *queue, n uint64, size int) {
 
 func TestBatchesKeepToTheLimits(t *testing.T) {
 	const size = 40 << 10
-	q := newQueue()
+	q := newQueue(0)
 	for n := range uint64(100) {
 		put(t, q, n, size)
 	}
@@ -57,7 +57,7 @@ func TestBatchesKeepToTheLimits(t *testing.T) {
 
 // Large envelopes have their own queue, and small ones overtake them.
 func TestLargeEnvelopesHaveTheirOwnQueue(t *testing.T) {
-	q := newQueue()
+	q := newQueue(0)
 	put(t, q, 1, 10)
 	put(t, q, 2, 32<<20)
 	put(t, q, 3, 1<<20)
@@ -82,7 +82,7 @@ func TestLargeEnvelopesHaveTheirOwnQueue(t *testing.T) {
 }
 
 func TestMessagesHaveOneHeader(t *testing.T) {
-	q := newQueue()
+	q := newQueue(0)
 	for _, change := range []func(*core.Envelope){
 		func(*core.Envelope) {},
 		func(e *core.Envelope) { e.From = "c" },
@@ -105,7 +105,7 @@ func TestMessagesHaveOneHeader(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
-	q := newQueue()
+	q := newQueue(0)
 	for n := range uint64(MaxEnvelopes) {
 		put(t, q, n, 1)
 	}
@@ -116,7 +116,7 @@ func TestBounds(t *testing.T) {
 	q.Take(0, &b)
 	put(t, q, 0, 1)
 
-	q = newQueue()
+	q = newQueue(0)
 	size := wire.MaxUnsplitBytes - 1<<10
 	for n := range uint64(maxQueueBytes / wire.MaxUnsplitBytes) {
 		put(t, q, n, size)
@@ -128,7 +128,7 @@ func TestBounds(t *testing.T) {
 
 func TestLargeEnvelopesAreBounded(t *testing.T) {
 	long.Only(t)
-	q := newQueue()
+	q := newQueue(0)
 	put(t, q, 1, maxLargeBytes/2)
 	put(t, q, 2, maxLargeBytes/2-1<<20)
 	if q.Put(envelope(3, 2<<20, time.Hour)) {
@@ -146,8 +146,22 @@ func TestLargeEnvelopesAreBounded(t *testing.T) {
 	}
 }
 
+func TestSmallNodeHasShorterQueues(t *testing.T) {
+	const limit = 4 << 20
+	q := newQueue(limit)
+	for _, size := range []int{100 << 10, 1<<20 - 1<<10} {
+		accepted := 0
+		for accepted <= limit/size && q.Put(envelope(1, size, time.Hour)) {
+			accepted++
+		}
+		if accepted != limit/size {
+			t.Errorf("%d envelopes of %d bytes wait; want %d", accepted, size, limit/size)
+		}
+	}
+}
+
 func TestClose(t *testing.T) {
-	q := newQueue()
+	q := newQueue(0)
 	put(t, q, 1, 1)
 	if q.CloseIfEmpty() {
 		t.Error("a queue with an envelope is closed")
@@ -158,7 +172,7 @@ func TestClose(t *testing.T) {
 	if q.Put(envelope(2, 1, time.Hour)) {
 		t.Error("a closed queue accepts an envelope")
 	}
-	q = newQueue()
+	q = newQueue(0)
 	if !q.CloseIfEmpty() || q.Put(envelope(2, 1, time.Hour)) {
 		t.Error("an empty queue is not closed")
 	}
@@ -167,7 +181,7 @@ func TestClose(t *testing.T) {
 // The queue behaves like a simple slice.
 func TestQueueIsAFIFO(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		q, model := newQueue(), []core.Envelope(nil)
+		q, model := newQueue(0), []core.Envelope(nil)
 		var b batch
 		now, next := time.Duration(0), uint64(0)
 		t.Repeat(map[string]func(*rapid.T){
@@ -227,7 +241,7 @@ func requireSame(t *rapid.T, want, got []core.Envelope) {
 
 func TestConcurrentPuts(t *testing.T) {
 	const putters, each = 8, 500
-	q := newQueue()
+	q := newQueue(0)
 	var wg sync.WaitGroup
 	for p := range uint64(putters) {
 		wg.Go(func() {
@@ -260,7 +274,7 @@ func TestConcurrentPuts(t *testing.T) {
 
 func TestPublishedMessagesLeaveSpace(t *testing.T) {
 	for _, size := range []int{1, 200 << 10} {
-		q, accepted := newQueue(), 0
+		q, accepted := newQueue(0), 0
 		for e := (&core.Envelope{Msg: &core.Published{Messages: []core.Publication{{Data: make([]byte, size)}}}}); q.Put(e); {
 			accepted++
 		}

@@ -45,6 +45,10 @@ type Options struct {
 	// listens there. It must not block, and may be nil.
 	ConnectFailed func(addr string)
 
+	// QueueBytes lowers the limits of each peer's queue for a node with little memory. It applies to the small envelopes and to
+	// the large ones separately. 0 keeps the limits.
+	QueueBytes int64
+
 	// Rule says which connections are allowed, after Dial and in Accept.
 	Rule certs.Rule
 }
