@@ -7,17 +7,16 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// slowCluster returns a cluster in which the requests of d have taken almost maxPatience, and the owners in the order in which
-// d asks them.
-func slowCluster(t *testing.T) (c *cluster, first, others string) {
+// slowCluster returns a cluster in which the requests of d have taken almost maxPatience, and the owners other than the first.
+func slowCluster(t *testing.T) (c *cluster, others string) {
 	t.Helper()
 	c = newCluster(t, "abc")
-	_, first, second, third := c.forward()
+	_, _, second, third := c.forward()
 	c.Deliver(among("abcd"))
 	for range 32 {
 		c.readAfter(maxPatience * 9 / 10)
 	}
-	return c, first, second + third
+	return c, second + third
 }
 
 // readAfter reads at d, and delivers the messages after a delay.
@@ -40,7 +39,7 @@ func (c *cluster) wantPause(nodes string, limit time.Duration) {
 }
 
 func TestFewFastRequestsEndTheLongPatience(t *testing.T) {
-	c, _, others := slowCluster(t)
+	c, others := slowCluster(t)
 	for range 5 {
 		c.Now += 3 * time.Second
 		c.readAfter(0)
@@ -49,13 +48,13 @@ func TestFewFastRequestsEndTheLongPatience(t *testing.T) {
 }
 
 func TestIdleTimeEndsTheLongPatience(t *testing.T) {
-	c, _, others := slowCluster(t)
+	c, others := slowCluster(t)
 	c.Now += 15 * time.Second
 	c.wantPause(others, peerTimeout+minPatience)
 }
 
 func TestRareSlowRequestsKeepTheLongPatience(t *testing.T) {
-	c, _, _ := slowCluster(t)
+	c, _ := slowCluster(t)
 	for range 5 {
 		c.Now += 3 * time.Second
 		c.readAfter(maxPatience / 2)
@@ -67,7 +66,7 @@ func TestRareSlowRequestsKeepTheLongPatience(t *testing.T) {
 }
 
 func TestRequestsLeaveASilentProposer(t *testing.T) {
-	c, _, others := slowCluster(t)
+	c, others := slowCluster(t)
 	c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
 	c.run("d"+others, maxPatience*9/10)
 	// The first read pings the proposer after maxPatience.
