@@ -110,7 +110,23 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 		// one owner after the other would run out of time.
 		f.giveMoreTime(2 * r.c.longestForeignTrip())
 	}
+	if r.Options.Overwrite {
+		// The owners of this datacentre may be far apart too. The limit keeps one slow peer from delaying the change to the next owner.
+		f.giveMoreTime(min(2*f.longestOwnerTrip(), r.c.config.PeerTimeout))
+	}
 	return then(settle)
+}
+
+// longestOwnerTrip returns the longest round trip to an owner in one of the live layouts.
+func (f *forwarding) longestOwnerTrip() (trip time.Duration) {
+	view := f.r.c.view
+	for _, l := range view.Layouts.Live {
+		for _, owner := range l.Owners(f.r.partition) {
+			peer, _ := view.Peer(owner)
+			trip = max(trip, peer.Trip)
+		}
+	}
+	return trip
 }
 
 // listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,

@@ -196,6 +196,22 @@ func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
 	}
 }
 
+// The owners of one datacentre may be far apart too. The first owner that has too little time fails only after the next one was asked.
+func TestOverwriteGetsTimeForADistantOwner(t *testing.T) {
+	const trip = 100 * ms
+	timeWith := func(overwrite bool) time.Duration {
+		b := newBench(t, "f", 6)
+		b.setTrips(trip)
+		r := b.put(false)
+		r.Options.Overwrite = overwrite
+		b.submit(r)
+		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
+	}
+	if put, overwrite := timeWith(false), timeWith(true); (overwrite - put).Round(10*ms) != 2*trip {
+		t.Errorf("the owner has %v for a put, and %v for an overwrite", put, overwrite)
+	}
+}
+
 func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
