@@ -133,6 +133,8 @@ func TestCheck(t *testing.T) {
 		"a member outlives the TTL":         {sequence(a, expire(passed)), members("a"), back},
 		"a later member outlives the TTL":   {sequence(a, expire(passed), b), members("b"), back},
 		"a count outlives the TTL":          {sequence(add(0), expire(passed), blind(1)), values(5), back},
+		"a hidden count is continued":       {sequence(add(0), expire(passed), add(1).seeing(), add(2).at(2*passed), expire(3*passed), add(3).seeing(2).at(4*passed)), values(68), ""},
+		"a hidden count comes back":         {sequence(add(0), expire(passed), add(1).seeing(), add(2).at(2*passed), expire(3*passed)), values(4), back},
 		"a count joins a concurrent put":    {sequence(add(0), expire(passed), blind(1), add(2)), values(21), back},
 		"a new key has the old TTL":         {sequence(a, expire(passed), del(), b), nothing, lost},
 		"a TTL was removed":                 {sequence(add(0), expire(passed), expire(Never), add(1)), values(5), ""},
