@@ -249,7 +249,7 @@ func (f *filler) checkEnd() {
 			w.fail("space", "%v after all faults have ended, %d keys cannot be deleted, and the nodes have %v", w.now-w.healedAt, len(f.keys), f.spaces())
 			return
 		}
-		w.enlargeForLayoutChange()
+		w.enlargeStuckDisks()
 		f.await(f.deleteAll())
 	}
 	f.checkWrites()
