@@ -15,9 +15,6 @@ type oldDiskChecker struct{ *facts }
 func (c oldDiskChecker) observe(e event) {
 	switch e := e.(type) {
 	case viewChanges:
-		if e.of.view == nil {
-			e.of.lostDisk.firstStamp = e.view.Stamp()
-		}
 		c.checkOldDiskView(e.of)
 	case sent:
 		c.checkOldDiskSend(e.by, e.loop, e.envelope)

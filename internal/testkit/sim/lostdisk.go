@@ -25,6 +25,7 @@ type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
+	lostStamp   core.Stamp      // the newest one of all its lost disks
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
 	hasLostData bool            // a disk of the node has been replaced or damaged
 	notRestored bool            // some lost data is not restored
@@ -41,7 +42,7 @@ type lostDiskState struct {
 	onOldCopy   bool
 	pair        int        // Fault.Pair of the node's latest old copy
 	hasSetAside bool       // the data directory has data that the node has set aside
-	firstStamp  core.Stamp // of the first view of the process
+	firstStamp  core.Stamp // of the layouts on the disk when the process began
 }
 
 // diskCopy is a copy of the disk of a running node.
@@ -281,12 +282,19 @@ func (w *world) replaceDisk(p *process, data table) {
 		p.lostDisk.covered[i] = p.lostDisk.covered[i].Join(before)
 		if oldCopy {
 			k.reverted.AddAll(k.lost) // the copy may bring them back
+			// The copy also lacks what the node has not got back since an earlier loss of its disk.
+			had, _ := k.CoveredBy(p.lostDisk.covered[i])
+			has, _ := k.CoveredBy(p.durable[i].Clock)
+			k.reverted.AddAll(k.notRestored.And(had).Minus(has))
 		}
 		w.history.noteDurable(k, p.durableClock(i))
 		w.history.noteDiskLoss(k, own[i].Clock, before, p.durable[i].Clock, oldCopy)
 	}
-	if oldCopy && p.lostDisk.newestStamp.Older(p.stamp) {
-		p.lostDisk.newestStamp = p.stamp
+	if p.lostDisk.lostStamp.Older(p.stamp) {
+		p.lostDisk.lostStamp = p.stamp
+	}
+	if oldCopy {
+		p.lostDisk.newestStamp = p.lostDisk.lostStamp
 	}
 	p.stamp, p.lostDisk.planned = core.Stamp{}, false
 	w.forgetLostLayouts(p.home)
@@ -428,8 +436,9 @@ func (w *facts) noteLayoutRegained(p *process, before core.Stamp) {
 	}
 }
 
-// noteDiskCheck counts a start that waits until peers have confirmed the disk.
+// noteDiskCheck records the layouts with which a process begins, and counts it if it waits until peers have confirmed the disk.
 func (w *facts) noteDiskCheck(p *process) {
+	p.lostDisk.firstStamp = p.ctl.control.Status().Layouts.Stamp()
 	if p.waitsForDiskCheck() {
 		w.report.Stats.LostDisks.Checked++
 		w.trace.printf(w.now, "%v waits for %s", p.id, p.ctl.control.Status().WaitsFor)

@@ -54,9 +54,14 @@ func (h *history) mustBeRead(k *keyHistory, dc, r int) (must owed) {
 		}
 		must.except(small, smallQuorumMoved)
 	}
+	h.exceptLostDisks(&must, k)
+	return must
+}
+
+// exceptLostDisks excuses the mints that all disks have lost, or that an old copy of a disk lacks.
+func (h *history) exceptLostDisks(must *owed, k *keyHistory) {
 	must.except(k.lost.Minus(h.mustSurvive(k)), allDisksLost)
 	must.except(k.reverted, recentCopy)
-	return must
 }
 
 // mustSurvive returns the mints that more nodes have acknowledged than may lose their disks at a time.
@@ -75,6 +80,7 @@ func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
 	if o.byOldLayout {
 		must.except(must.mints, recentCopy)
 	}
+	w.history.exceptLostDisks(&must, o.key)      // disks may have been lost while the operation ran
 	if o.apart && w.datacentreLost && !w.apart { // the other datacentre was lost and removed while the operation ran
 		must.except(must.elsewhere, allDisksLost)
 	}
@@ -84,7 +90,13 @@ func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
 // usesLayoutOfCopy reports whether p counts a node as an owner of k, by a layout that this node had left before it got a
 // copy of its disk. The copy then also lacks the writes that only the later owners have stored.
 func (w *facts) usesLayoutOfCopy(p *process, k *keyHistory) bool {
-	return p.view != nil && slices.ContainsFunc(w.nodes, func(q *process) bool {
+	if p.view == nil {
+		return false
+	}
+	if p.lostDisk.onOldCopy && w.apart && !w.isApart(p) {
+		return true // the copy is from before the datacentres got their own replicas, so even the quorum each has only its layout
+	}
+	return slices.ContainsFunc(w.nodes, func(q *process) bool {
 		left := q.lostDisk.newestStamp
 		return q.stamp.Older(left) && p.stamp.Older(left) && p.view.Layouts.Owns(q.id, w.partitionOf(k.position()))
 	})
