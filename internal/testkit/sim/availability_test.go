@@ -114,3 +114,14 @@ func TestSearchMayTimeOut(t *testing.T) {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, s.Violations())
 	}
 }
+
+// TestFullNodeWorksAfterItsLastRefusal checks that a node does not count as working while a distant peer still takes it for full.
+func TestFullNodeWorksAfterItsLastRefusal(t *testing.T) {
+	s := newStory(t)
+	s.w.plan.Link.Latency = 100 * time.Millisecond
+	s.w.plan.Faults, s.w.activeFaults = []Fault{{Kind: Full, Nodes: 1}}, []int{0}
+	s.w.trouble.note(s.w.nodes[0])
+	if until := s.w.trouble.node[0]; until < s.w.now+catchUpTime+s.w.plan.Link.Latency {
+		t.Errorf("the node works after %v", until-s.w.now)
+	}
+}

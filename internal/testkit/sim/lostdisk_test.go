@@ -164,3 +164,52 @@ func TestStrictReadAfterLostDisk(t *testing.T) {
 	s.w.nodes[2].durable[s.k.index] = set
 	expect("when all owners have it", 1)
 }
+
+// ackStrictWrite acknowledges a strict write that the first two nodes have stored.
+func (s *story) ackStrictWrite() {
+	o, set, dot := s.put(version.Siblings{}, nil)
+	o.strict = true
+	s.acked(o, dot)
+	s.w.nodes[0].durable[s.k.index], s.w.nodes[1].durable[s.k.index] = set, set
+	s.w.datacentres[0].layouts = append(s.w.datacentres[0].layouts, s.layout)
+}
+
+// A node gets an empty disk, and then a copy of the disk that it had before.
+func TestOldCopyAfterEmptyDisk(t *testing.T) {
+	s := newStory(t)
+	s.ackStrictWrite()
+	first, stamp := s.w.nodes[0], core.Stamp{Layout: s.layout.Name(), Phase: core.PhaseDone}
+	first.stamp = stamp
+	s.w.replaceDisk(first, nil)
+	s.w.replaceDisk(first, table{{key: core.ControlKey("identity")}})
+	s.allowExcuses()
+	if must := s.w.due(s.w.history.mustBeRead(s.k, 0, 2)); !must.IsEmpty() {
+		t.Errorf("a read must find %v, although the copy lacks it", must)
+	}
+	if first.lostDisk.newestStamp != stamp {
+		t.Errorf("the node has left the layout %v; want %v", first.lostDisk.newestStamp, stamp)
+	}
+}
+
+func TestOldCopyWhileAReadRuns(t *testing.T) {
+	s := newStory(t)
+	s.ackStrictWrite()
+	get := s.w.clients[0].get(s.w, s.k)
+	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
+	s.w.replaceDisk(s.w.nodes[0], table{{key: core.ControlKey("identity")}})
+	s.allowExcuses()
+	if must := s.w.due(s.w.stillOwed(get, &core.Result{Code: core.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
+		t.Errorf("the read must find %v, although the copy lacks it", must)
+	}
+}
+
+func TestOldCopyKnowsNoOtherDatacentre(t *testing.T) {
+	for _, onOldCopy := range []bool{false, true} {
+		s := newStory(t)
+		p := s.w.nodes[0]
+		s.w.apart, p.view, p.lostDisk.onOldCopy = true, new(core.View), onOldCopy
+		if got := s.w.usesLayoutOfCopy(p, s.k); got != onOldCopy {
+			t.Errorf("the node is on an old copy: %v, and uses its layout: %v", onOldCopy, got)
+		}
+	}
+}
