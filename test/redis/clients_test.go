@@ -59,7 +59,8 @@ func TestRedisCLI(t *testing.T) {
 		{"-3 hgetall user:1", "name Ann"},
 		{"--scan --pattern user:*", "user:1"},
 		{"setnx lock mine", "ERR SETNX is not supported: two nodes could execute it at the same time, so it would not work as a lock; " +
-			"use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded; for sessions and rate limits, see the --redis-conditions setting"},
+			"use database 1 (SELECT 1, or redis://host:port/1), or let --redis-database-0 replace database 0 with a guarded one; " +
+			"for sessions and rate limits, see also the --redis-conditions setting"},
 		{"-n 1 setnx lock mine", "1"},
 		{"-n 1 setnx lock yours", "0"},
 	} {

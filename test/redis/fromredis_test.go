@@ -127,13 +127,13 @@ func TestFilterOfRedisShake(t *testing.T) {
 		check(works, "RENAME k n")
 		check(rewritten, "RENAMENX m o")
 		if db != 0 {
-			check(works, "APPEND a x", "SETRANGE a 0 y")
+			check(works, "APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t")
 		}
 		checkCopy(t, source, target)
 		if db == 0 {
-			check(ends, "APPEND a x", "SETRANGE a 0 y")
+			check(ends, "APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t")
 		}
-		check(ends, "COPY a q", "MOVE a 2", "SUNIONSTORE u s t", "SETBIT bits 1 1", "PFADD log a", "FLUSHDB")
+		check(ends, "COPY a q", "MOVE a 2", "SETBIT bits 1 1", "PFADD log a", "FLUSHDB")
 	}
 }
 
