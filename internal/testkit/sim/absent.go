@@ -54,7 +54,7 @@ func (p *Plan) WithAbsentees() *Plan {
 		if p.HasSpare && rng.IntN(2) == 0 { // no layout change waits for the spare node
 			nodes = slices.Insert(slices.DeleteFunc(nodes, func(n int) bool { return n == spareNode }), 0, spareNode)
 		}
-		if p.leavesByDivision(nodes[0], at, at+length) {
+		if p.mayDivide(at, at+length) {
 			// A new disk beside a former owner is a known limit of strict reads (docs/guarantees.md), which the audit does not excuse.
 			continue
 		}
@@ -66,11 +66,11 @@ func (p *Plan) WithAbsentees() *Plan {
 	return p
 }
 
-// leavesByDivision reports whether a node may leave the first datacentre's layout in some time, because its own gets copies.
-func (p *Plan) leavesByDivision(node int, from, until time.Duration) bool {
+// mayDivide reports whether the datacentres may get their own copies in some time. Either of them can be the one that leaves the layout.
+func (p *Plan) mayDivide(from, until time.Duration) bool {
 	const usualDivision = 2 * time.Minute
 	divides := func(f Fault) bool { return f.Kind == Divide && from < f.At+usualDivision && f.At < until }
-	return slices.ContainsFunc(p.Faults, divides) && p.Datacentres[node] != p.Datacentres[0]
+	return slices.ContainsFunc(p.Faults, divides)
 }
 
 // beginWithSpare lets the cluster begin with a spare node and one or two others. It grows when the faults have begun.

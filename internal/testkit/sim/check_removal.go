@@ -31,9 +31,11 @@ func (c removalChecker) replicaChanged(p *process, k *keyHistory, set version.Si
 		c.checkRemovedEntries(p, k, old, set)
 	}
 	if old.Hides() && set.Clock.Equal(old.Clock) {
-		expired, _ := types.Removable(old, int64(epoch+c.now))
+		now := int64(epoch + c.now)
+		expired, _ := types.Removable(old, now)
+		allExpired := expiry.IsGone(old, now) // the latest life may have expired during the round for the older ones
 		for _, v := range old.Versions {
-			if at, known := k.At(v.Dot); known && expired.Covers(v.Dot) && !hasDot(set, v.Dot) {
+			if at, known := k.At(v.Dot); known && (allExpired || expired.Covers(v.Dot)) && !hasDot(set, v.Dot) {
 				k.removedLives.Add(at)
 				k.livesRemovedAt = c.now
 			}

@@ -13,6 +13,7 @@ type excuse int
 const (
 	executedTwice excuse = iota
 	lateWrite
+	overwriteSteps
 	partOfLargeKey
 	evicted
 	ttlOfOldRelease
@@ -60,6 +61,10 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
 			"If an HTTP, Redis or unary gRPC client stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
+		},
+		overwriteSteps: {
+			"overwrite-steps", "an overwrite without a second version", "if another write has seen its first version before it has ended",
+			"If another write changes the key or its TTL between the overwrite's two steps, older data that the other write has not replaced survives.",
 		},
 		partOfLargeKey: {
 			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier",

@@ -145,6 +145,9 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	if !p.up || !p.joined || f.Kind == Restore && old == nil {
 		return false
 	}
+	if f.Pair != 0 && old.instance != p.instance {
+		return false // the disk may have been removed, so the node would start again with an empty one, beside the other old copy
+	}
 	if f.Pair == 0 && !w.mayLoseDisk(p) || f.Pair != 0 && !w.joinOldPair(p, f) {
 		return false
 	}

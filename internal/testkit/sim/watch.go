@@ -252,20 +252,27 @@ func (t *watcher) compare(source *process) {
 		if t.ahead[k.index] && isAhead(t.has[k.index], source.latest[k.index]) {
 			continue
 		}
-		has, stored := t.has[k.index].Live(), resolved(source.latest[k.index]).Live()
-		lacks := func(list []version.Version, v version.Version) bool {
-			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
+		w.verify(func() { t.compareRow(source, k) })
+	}
+}
+
+func (t *watcher) compareRow(source *process, k *keyHistory) {
+	w := t.w
+	has, stored := t.has[k.index].Live(), resolved(source.latest[k.index]).Live()
+	lacks := func(list []version.Version, v version.Version) bool {
+		if slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires }) {
+			return false
 		}
-		if i := slices.IndexFunc(has, func(v version.Version) bool {
-			return lacks(stored, v)
-		}); i >= 0 {
-			w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
-		}
-		if i := slices.IndexFunc(stored, func(v version.Version) bool {
-			return lacks(has, v) && (v.Expires == 0 || v.Expires > int64(epoch+w.now))
-		}); i >= 0 {
-			w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
-		}
+		// One of the watcher's sources may have dropped the value by a wrong clock.
+		return !w.excusedIf(k.misled && v.Expires != 0 && v.Expires <= int64(epoch+k.wrongWall), mostClocksWrong)
+	}
+	if i := slices.IndexFunc(has, func(v version.Version) bool { return lacks(stored, v) }); i >= 0 {
+		w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
+	}
+	if i := slices.IndexFunc(stored, func(v version.Version) bool {
+		return (v.Expires == 0 || v.Expires > int64(epoch+w.now)) && lacks(has, v)
+	}); i >= 0 {
+		w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
 	}
 }
 
