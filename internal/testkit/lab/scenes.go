@@ -127,7 +127,7 @@ func Challenges() []Challenge {
 		},
 		{
 			"Acknowledge a duplicate", "noop-at-once", "lost", 3,
-			`isolate n3; slow n2 10s; put alice n1 cart tea; wait 700ms
+			`isolate n3; slow n2 10s; put alice n1 cart tea; wait 500ms
 			kill n2; wipe n1; wait 3s; check`,
 		},
 		{
