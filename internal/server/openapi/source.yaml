@@ -455,7 +455,14 @@ paths:
       tags: [guarded]
       summary: List guarded keys
       description: Returns a page of the guarded keys of a database, as `listKeys` does for the others.
-      parameters: [db, *page, timeout, Dynamo-Confirm-Deletes]
+      parameters:
+        - db
+        - *page
+        - timeout
+        - name: Dynamo-Confirm-Deletes
+          in: header
+          description: For a client that deletes what is listed. With any value, the node logs the prefix.
+          schema: {type: string}
       responses: *keys
 
   /health:
