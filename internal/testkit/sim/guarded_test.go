@@ -39,9 +39,10 @@ func disruptedPlan(seed uint64, owners int) *sim.Plan {
 
 // TestDisruptions runs clusters whose proposals trigger faults.
 func TestDisruptions(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	var total sim.Stats
-	for seed := range long.Or[uint64](10, 2) {
+	for seed := range uint64(10) {
 		r := sim.Run(disruptedPlan(seed, 3), nil)
 		check(t, r)
 		total.Add(&r.Stats)
