@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -152,7 +153,7 @@ func (d directory) inspect() (contents, error) {
 // isUnfinishedStart reports whether the folders were created by a first start that did
 // not finish. Such a start first writes the unfinished identity, with the engine whose
 // folder it will create. An interrupted migration leaves the same file, but beside data
-// of another engine. An interrupted markLogged leaves it with a format that no new directory has.
+// of another engine. An interrupted formatRaiser leaves it with a format that no new directory has.
 func (d directory) isUnfinishedStart(folders map[string]bool) bool {
 	i, err := d.read(unfinishedIdentityName)
 	return err == nil && len(folders) == 1 && folders[i.Engine] && i.Format < FormatLogged
@@ -255,13 +256,37 @@ func (d directory) replaceIdentity(i Identity) error {
 	return d.complete()
 }
 
-// markLogged makes older programs refuse the directory, because they would overlook its log.
-func (d directory) markLogged(i Identity) error {
-	if i.Format >= FormatLogged {
+// formatRaiser raises the format of an open directory, so that older programs refuse it.
+type formatRaiser struct {
+	dir directory
+
+	mu       sync.Mutex
+	identity Identity // as it is on the disk
+}
+
+// setFormatHooks gives the options the functions that raise the format of a directory with this identity.
+func (d directory) setFormatHooks(i Identity, o *Options) {
+	r := &formatRaiser{dir: d, identity: i}
+	o.MarkLogged = func() error { return r.raise(FormatLogged) }
+	if o.OnFence != nil {
+		o.OnFence(func() error { return r.raise(FormatFenced) })
+	}
+}
+
+// raise returns when the directory durably has at least this format.
+func (r *formatRaiser) raise(format int) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.identity.Format >= format {
 		return nil
 	}
-	i.Format = FormatLogged
-	return d.replaceIdentity(i)
+	raised := r.identity
+	raised.Format = format
+	if err := r.dir.replaceIdentity(raised); err != nil {
+		return err
+	}
+	r.identity = raised
+	return nil
 }
 
 // write writes an identity to the file with this name, and makes it durable.

@@ -21,8 +21,11 @@ const (
 	FormatLayered = 2
 	// FormatLogged may have the log of package writeback.
 	FormatLogged = 3
+	// FormatFenced has data of a cluster that has skipped release 0.9. Older programs would open it, because its
+	// members may not have agreed on a newer message format yet, and would misread the new records.
+	FormatFenced = 4
 	// Format is the newest version that this program knows.
-	Format = FormatLogged
+	Format = FormatFenced
 )
 
 // encryptedSuffix ends the name of an engine whose files are encrypted.
@@ -55,7 +58,7 @@ func (d *Driver) format() int {
 }
 
 // Identity describes the data directory of a node. It is created with the directory.
-// A migration changes the engine and the format, and Options.MarkLogged changes the format.
+// A migration changes the engine and the format, and Options.MarkLogged and Options.OnFence raise the format.
 type Identity struct {
 	Format int
 	Engine string

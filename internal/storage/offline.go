@@ -168,7 +168,10 @@ func (h *Offline) Switch() (kept string, err error) {
 	if err != nil {
 		return "", err
 	}
-	i.Engine, i.Format = m.To, driver.format()
+	i.Engine = m.To
+	if i.Format < FormatFenced { // that format is about the records, which the copy has too
+		i.Format = driver.format()
+	}
 	if err := h.dir.replaceIdentity(i); err != nil {
 		return "", err
 	}

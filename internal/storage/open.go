@@ -136,7 +136,7 @@ func (d directory) reopen(found contents, driver Driver, o Options) (Engine, err
 		return nil, err
 	}
 	o.Compress = i.Format >= FormatLayered
-	o.MarkLogged = func() error { return d.markLogged(i) }
+	d.setFormatHooks(i, &o)
 	if i.Format >= FormatLogged {
 		o.MayLog = func() bool { return true }
 	}
@@ -171,7 +171,7 @@ func (d directory) create(found contents, identity Identity, driver Driver, o Op
 		return nil, err
 	}
 	o.Compress = identity.Format >= FormatLayered
-	o.MarkLogged = func() error { return d.markLogged(identity) }
+	d.setFormatHooks(identity, &o)
 	engine, err := driver.Open(d.join(driver.Name), true, o)
 	if err != nil {
 		return nil, err

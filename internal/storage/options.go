@@ -45,6 +45,8 @@ type Options struct {
 	MayLog func() bool
 	// MarkLogged gives the directory FormatLogged. Open sets it.
 	MarkLogged func() error
+	// OnFence, if not nil, gets the function that gives the directory FormatFenced. Open calls it unless the engine has no directory.
+	OnFence func(fence func() error)
 	// CacheBytes is the size of the block cache, for engines that have one. 0 means
 	// DefaultCacheBytes.
 	CacheBytes int64

@@ -44,10 +44,9 @@ func removalFamilies(r *Reading) []family {
 		gauge("forgetting_blocked", boolValue(r.Status.Removal.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The dynamo status command names the member."),
 		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that delays the removal, or is empty.",
 			[]string{"peer"}, func(emit emitValue) { emit(overdue.Seconds(), string(f.OverdueFor)) }),
-		gauges("forgetting_paused", "1 while a layout change or an unfinished upgrade pauses the removal of deleted and expired keys, otherwise 0.",
+		gauges("forgetting_paused", "1 while a layout change pauses the removal of deleted and expired keys, otherwise 0.",
 			[]string{"reason"}, func(emit emitValue) {
 				emit(boolValue(f.Pause == core.PausedForLayout), nodestatus.PausedForLayout)
-				emit(boolValue(f.Pause == core.PausedForUpgrade), nodestatus.PausedForUpgrade)
 			}),
 		counter("lost_data_total", r.Status.Alarms.LostData, "Number of times a peer or a client knew of a write by this node that the node no longer has, which means that its disk has lost data."),
 		counter("conflicts_total", r.Status.Alarms.Conflicts, "Sibling sets that were refused because one dot had two different values."),

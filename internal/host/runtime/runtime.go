@@ -46,11 +46,12 @@ type Handler interface {
 	EndRound() (again bool) // may take the place of Process
 	SendFailed(e *core.Envelope)
 	ConnectFailed(addr string)
+	OlderRelease(addr string, format core.Format)
 	// DistanceTo says where the node at addr is.
 	DistanceTo(addr string) core.Distance
 }
 
-// Options has the settings of a Runtime. Log, EngineWork, Damage, Space, Tracer and Clocks are
+// Options has the settings of a Runtime. Log, Fence, EngineWork, Damage, Space, Tracer and Clocks are
 // optional.
 type Options struct {
 	Node       node.Options
@@ -58,6 +59,8 @@ type Options struct {
 	Durability core.Durability
 	// Log is the engine's log; nil if only the engine can sync it.
 	Log storage.Log
+	// Fence carries out core.Out.Fence; nil if the engine has no data directory.
+	Fence func() error
 	// EngineWork limits the engine's background work; nil if the engine has none.
 	EngineWork *EngineWork
 	// Damage receives the lost records that the engine finds; nil if the engine does not report
@@ -87,6 +90,7 @@ type Runtime struct {
 	work      *EngineWork  // nil: the engine has no background work
 	damage    *Damage      // nil: the engine does not report damage
 	log       storage.Log  // may be nil
+	fence     func() error // may be nil
 	syncing   atomic.Int32 // running calls of log.Flush
 	transport Transport
 	logger    *slog.Logger
@@ -128,7 +132,7 @@ type Runtime struct {
 func New(o Options) (*Runtime, error) {
 	engine := newWatchedEngine(o.Engine)
 	r := &Runtime{
-		self: o.Node.Self, instance: o.Node.Instance, engine: engine, log: o.Log, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
+		self: o.Node.Self, instance: o.Node.Instance, engine: engine, log: o.Log, fence: o.Fence, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
 		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(core.MachineOutside),
 		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
 		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(), scripts: newScriptMail(),
@@ -170,6 +174,18 @@ func New(o Options) (*Runtime, error) {
 		r.loops.Go(r.watchSpace)
 	}
 	return r, nil
+}
+
+// fenceDirectory makes older releases refuse the data directory.
+func (r *Runtime) fenceDirectory() error {
+	if r.fence == nil {
+		return nil
+	}
+	if err := r.fence(); err != nil {
+		return fmt.Errorf("upgrading the data directory: %w", err)
+	}
+	r.logger.Warn("this node has taken over the data of an older release; only a backup leads back to that release")
+	return nil
 }
 
 // publish sends Control's new view to the shards and updates the status. It runs on the control

@@ -34,9 +34,6 @@ func newScriptMail() scriptMail {
 // ScriptPeers returns the members that can be asked for a script: those of this datacentre first, and otherwise in random order.
 func (r *Runtime) ScriptPeers() []id.Node {
 	v := r.view.Load()
-	if v.Agreed < core.FormatScriptFetch {
-		return nil
-	}
 	var near, far []id.Node
 	members := r.status.Load().Members
 	for _, i := range rand.Perm(len(members)) {

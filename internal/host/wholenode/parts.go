@@ -142,6 +142,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 	p.Engine = engine
 	s.listAside()
 	o.Node.HasSetAside = len(s.SetAside()) > 0
+	o.Node.Fenced = identity.Format >= storage.FormatFenced
 	o.Node.InMemory = s.options.Storage.Engine == "memory"
 	if p.kept != nil {
 		o.Node.Kept = p.kept.Lost
@@ -178,14 +179,16 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	}
 	o.TimeShare = r.EngineWork.TimeShare
 	o.Discard, o.OnKept = s.discard, p.noteKept
-	o.MayLog, o.OnLog = s.hasEndedUpgrade, func(l storage.Log) { r.Log = l }
+	o.MayLog, o.OnLog = s.hasTakenOverDisk, func(l storage.Log) { r.Log = l }
+	o.OnFence = func(fence func() error) { r.Fence = fence }
 	return o
 }
 
-// hasEndedUpgrade reports whether the cluster refuses the programs that do not know the log in front of pebble.
-func (s *Service) hasEndedUpgrade() bool {
+// hasTakenOverDisk reports whether the node can no longer return to a release that does not know the log in front of pebble.
+// That is so once it has a view.
+func (s *Service) hasTakenOverDisk() bool {
 	p := s.parts.Load()
-	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatWriteBackLog
+	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatOldest
 }
 
 // Throttled reports whether requests are so slow that background work is reduced.

@@ -23,11 +23,11 @@ type Peers struct {
 }
 
 func (s *Service) newPeers(h runtime.Handler, mono func() time.Duration, pollers *poll.Group) (*Peers, error) {
-	streams := grpcstream.Carrier() // also for nodes of the first release, which do not understand frames
-	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.DistanceTo, &streams), "grpc": streams, "http": httpjson.Carrier()}
+	carriers := map[string]transport.Carrier{"tcp": tcpframes.Carrier(h.DistanceTo), "grpc": grpcstream.Carrier(), "http": httpjson.Carrier()}
 	t, err := transport.New(transport.Options{
 		Self: s.id, Handler: h, Mono: mono, Carrier: carriers[s.options.Transport],
-		Logger: s.logger, Dial: s.dialPeer, DialAt: s.dialPeerAt, Rule: s.options.PeerRule, ConnectFailed: h.ConnectFailed,
+		Logger: s.logger, Dial: s.dialPeer, DialAt: s.dialPeerAt, Rule: s.options.PeerRule,
+		ConnectFailed: h.ConnectFailed, OlderRelease: h.OlderRelease,
 		QueueBytes: s.options.RequestMemory, // the writes that the budget admits fit in, but not all answers to a burst of large reads
 	})
 	if err != nil {

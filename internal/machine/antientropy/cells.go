@@ -8,7 +8,7 @@ import (
 )
 
 // searchLeaves asks for the cells of the next leaves that differ, and returns false because it must wait for them. Without cells
-// the whole leaves are listed. A tree has cells only after the members have agreed on core.FormatCells.
+// the whole leaves are listed.
 func (a *AntiEntropy) searchLeaves(now core.Now, out *core.Out) bool {
 	w := a.exchange.walk
 	depth := a.local.Tree(w.partition).Depth()

@@ -51,6 +51,5 @@
 // # Saved trees
 //
 // Package forest keeps the hash trees in the store, with a journal of their changes. So a start loads them, also after
-// a crash. Until the members have agreed on core.FormatTreeJournal, a crash loses the trees of changed partitions, and
-// no tree has cells. A tree that has too many keys for its depth is built again, and is used meanwhile.
+// a crash. A tree that has too many keys for its depth is built again, and is used meanwhile.
 package antientropy

@@ -10,6 +10,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
+// listedSpans is how many leaves or spans one list covers. The peer scans each of them.
+const listedSpans = 32
+
 // walk searches the hash tree of one partition for keys that differ.
 type walk struct {
 	partition ring.Partition
@@ -57,7 +60,7 @@ func (a *AntiEntropy) stepWalk(now core.Now, out *core.Out) bool {
 	case w.listed != nil:
 		return a.listKeys(now, out)
 	case len(w.spans) > 0:
-		n := min(len(w.spans), core.OldBucketLeaves)
+		n := min(len(w.spans), listedSpans)
 		w.listed, w.spans = w.spans[:n:n], w.spans[n:]
 		w.local, w.remote = listing{more: true}, listing{more: true}
 		return true
@@ -117,7 +120,7 @@ func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	return true
 }
 
-// listRequest returns the request for the peer's next keys. It names whole leaves by their numbers, which all releases read.
+// listRequest returns the request for the peer's next keys. It names whole leaves by their numbers.
 func (w *walk) listRequest() *core.BucketAsk {
 	m := &core.BucketAsk{After: w.remote.after}
 	for _, s := range w.listed {

@@ -95,7 +95,7 @@ func (m *Machine) SetView(now core.Now, v *core.View) {
 
 func (m *Machine) listMembers() []member {
 	v := m.view
-	if len(v.OtherDatacentres) == 0 || v.Agreed < core.FormatBarriers {
+	if len(v.OtherDatacentres) == 0 {
 		return nil
 	}
 	all := append(make([]member, 0, len(v.Peers)+1), member{v.Self, v.HomeID, m.config.Start})

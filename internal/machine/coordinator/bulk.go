@@ -55,18 +55,9 @@ func (b *bulk) due() time.Duration {
 
 // SubmitBulk takes a client's list or slice. The next Tick begins it, if there is a slot.
 func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
-	format := core.FormatExpiry
-	if q.Op == core.OpRestoreSlice {
-		format = core.FormatSlices
-	}
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, core.CodeNotReady, out)
-	case max(c.view.Format, c.view.Agreed) < format: // these messages are not stored, so the members need not agree
-		c.refuseRequest(q, core.CodeUnsupported, out)
-	case q.ListsCollections() && c.view.Agreed < q.Format():
-		// An owner with an older release would take this for a list of keys, and its answer would lack the collections.
-		c.refuseRequest(q, core.CodeUnsupported, out)
 	case len(c.bulk.waiting) >= maxWaitingBulk:
 		c.refuseRequest(q, core.CodeOverloaded, out)
 	default:

@@ -43,11 +43,6 @@ func (r *request) writeQuorum(l *ring.Layout) int {
 	return rule.Need(l)
 }
 
-// reportsUnconfirmed reports whether the result of a read says what is not confirmed. Older members cannot execute a confirmation.
-func (r *request) reportsUnconfirmed() bool {
-	return r.Options.ForWrite && r.c.view.Agreed >= core.FormatOrdinaryTransactions
-}
-
 // readConfirms reports whether the answers to the read of a key confirm a set.
 func (r *request) readConfirms(set version.Siblings) bool {
 	return r.isConfirmed(set, func(owner id.Node) (answer version.Siblings) {
@@ -71,7 +66,7 @@ type ownerPage struct {
 
 // notePage keeps the answer of a peer that is an owner, if the result must say what is not confirmed.
 func (l *listing) notePage(p *peer, page *core.Page) {
-	if l.r.reportsUnconfirmed() && p.For == "" {
+	if l.r.Options.ForWrite && p.For == "" {
 		l.pages = append(l.pages, ownerPage{p.Node, page})
 	}
 }
@@ -81,7 +76,7 @@ func (l *listing) notePage(p *peer, page *core.Page) {
 func (l *listing) unconfirmed() (items []core.Item) {
 	r := l.r
 	switch {
-	case !r.reportsUnconfirmed() || l.merged == nil:
+	case !r.Options.ForWrite || l.merged == nil:
 		return nil
 	case r.c.quorumKind(r.Options.Quorum) == core.QuorumEach:
 		return l.merged.Items

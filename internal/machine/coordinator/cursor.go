@@ -22,11 +22,10 @@ const (
 
 // nextCursor computes the cursor after one step of a watch.
 type nextCursor struct {
-	watch   *core.Watch
-	before  core.Cursor
-	answer  *core.Followed // of the source
-	others  int            // the number of owners beside the source
-	surveys bool           // as in following
+	watch  *core.Watch
+	before core.Cursor
+	answer *core.Followed // of the source
+	others int            // the number of owners beside the source
 
 	source core.Source
 	// standbys may have more differences than fit, until finish.
@@ -103,8 +102,8 @@ func resumed(c core.Cursor) core.Cursor {
 }
 
 // newNextCursor applies the answer of a source to a cursor. A list has no standbys.
-func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node, surveys bool) *nextCursor {
-	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, surveys: surveys, source: core.Source{Node: source, Arrival: m.Through}}
+func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node) *nextCursor {
+	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, source: core.Source{Node: source, Arrival: m.Through}}
 	old := sourceIn(before.Sources, source)
 	if m.Listing || old == nil {
 		c.before = core.Cursor{}
@@ -128,8 +127,7 @@ func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Fo
 		// Since is a number of the earlier source. Rows that are sent because they differ have no new numbers.
 		untraceable := s.Lags && moved || overflows(&s) && len(old.Differs) > 0
 		isOtherOwner := s.Node != source && slices.Contains(owners, s.Node)
-		isUsable := !untraceable && (surveys || s.IsExact())
-		if isOtherOwner && isUsable {
+		if isOtherOwner && !untraceable {
 			c.standbys = append(c.standbys, s)
 		}
 	}
@@ -165,14 +163,6 @@ func (c *nextCursor) sourcesAfter(followed core.Source) []core.Source {
 
 func beginsToLag(s *core.Source) bool { return overflows(s) && !s.Lags }
 
-// mustWithhold reports whether the watcher gets the interim cursor in a step of its own.
-func (c *nextCursor) mustWithhold() bool {
-	// Rows that are sent because they differ may have older states. Go clients up to release 0.5 know only one cursor for
-	// each step. After a broken connection they would resume with a cursor that does not name these rows, and keep the
-	// older states.
-	return len(c.interim.Sources) > 0 && len(c.interim.Sources[0].Differs) > 0
-}
-
 // areAll reports whether each other owner is a standby with a property.
 func (c *nextCursor) areAll(is func(*core.Source) bool) bool {
 	return countSources(c.standbys, is) == c.others
@@ -187,9 +177,6 @@ func (c *nextCursor) beginComparing(now core.Now) bool {
 	case c.watch.OnlyCurrent && !m.Current:
 		// The watcher does not keep the cursor of this step. A standby could become ready and send it older states of
 		// rows that its own cursor does not name, and nobody would correct them after it resumes.
-	case !c.surveys:
-		again := c.boundary(now, compareAgain)-int64(now.Wall/time.Second) <= compareDelay
-		c.compared = c.watch.Idle && m.Current && m.Root != core.TreeHash{} && (again || len(c.standbys)+1 < m.Owners)
 	case countSources(c.standbys, overflows) > 0, c.watch.Idle && !c.areAll((*core.Source).IsExact):
 		c.compared = true
 	case len(m.Items) == 0 || !c.areAll((*core.Source).IsReady):
@@ -220,10 +207,6 @@ func (c *nextCursor) keep(s core.Source) {
 
 // finish adds the cursors to the events.
 func (c *nextCursor) finish(now core.Now, e *core.Events) {
-	if c.mustWithhold() {
-		e.Items, e.Cursor = nil, c.interim
-		return
-	}
 	if countSources(c.standbys, beginsToLag) > 0 {
 		c.unfinished = true // the writes were probably on their way
 	}
@@ -234,7 +217,7 @@ func (c *nextCursor) finish(now core.Now, e *core.Events) {
 
 // compareAt returns when the standbys are compared next.
 func (c *nextCursor) compareAt(now core.Now) int64 {
-	if !c.surveys || c.others == 0 || c.unfinished {
+	if c.others == 0 || c.unfinished {
 		return 0
 	}
 	at := c.boundary(now, compareSoon)

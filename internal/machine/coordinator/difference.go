@@ -17,8 +17,7 @@ const (
 	// contendedFor is how long after a write of another node a change is sent as a whole. It is many times the duration of a write.
 	contendedFor = 50 * time.Millisecond
 
-	// LargeSetBytes is the size above which the whole set costs more than a refused difference. Without core.FormatDifferences,
-	// owners get only the changed part of such a set.
+	// LargeSetBytes is the size above which the whole set costs more than a refused difference.
 	LargeSetBytes = 4 << 10
 )
 
@@ -53,12 +52,6 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 		return whole
 	}
 	isLarge := size > LargeSetBytes
-	if r.c.view.Agreed < core.FormatDifferences {
-		if isLarge && !res.Delta.IsEmpty() && !r.standsIn {
-			return replication{set: res.Delta} // an owner that has missed an earlier change cannot notice that
-		}
-		return whole
-	}
 	if !isLarge && (r.Update.IsTransaction() || r.hasOtherWriters(now, res.Previous)) {
 		return whole
 	}

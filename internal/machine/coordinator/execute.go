@@ -100,8 +100,8 @@ func (e *executions) expire(now core.Now) {
 // keepUntil returns the Mono until which a forward must be remembered. ok is false if that time is over, or too far
 // away to be right.
 func keepUntil(now core.Now, m *core.Forward) (until time.Duration, ok bool) {
-	if m.BeginBy == 0 {
-		return now.Mono + m.Limit - now.Wall, m.Limit > 0 && m.Limit >= now.Wall && m.Limit <= now.Wall+2*forwardLimit
+	if m.BeginBy == 0 { // the sender asks only for this node's clock, which the refusal has
+		return 0, false
 	}
 	return m.BeginBy + rememberFor, m.BeginBy >= now.Mono-rememberFor && m.BeginBy <= now.Mono+id.MaxMessageAge
 }
@@ -244,9 +244,6 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 	c.arrivals.running--
 	if why := r.refusalOf(now, result); why != 0 {
 		invariant.Require(!r.minted, "a write that was stored is not refused, because its sender would execute it again")
-		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
-			why = core.RefusedExpired
-		}
 		refusal := core.Refused{Why: why, Searching: why == core.RefusedLate && r.found.searches > 0 && r.lacksSeen()}
 		if retry := c.executed.refuse(key, m.Attempt); retry != nil {
 			c.sendRefusal(now, retry, refusal, out)

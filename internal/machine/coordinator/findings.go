@@ -229,7 +229,7 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
 	}
 	result := t.Result(core.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock
-	result.Unconfirmed = r.reportsUnconfirmed() && !r.readConfirms(merged)
+	result.Unconfirmed = r.Options.ForWrite && !r.readConfirms(merged)
 	if r.Options.Typed {
 		return result
 	}

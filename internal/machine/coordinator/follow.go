@@ -21,8 +21,6 @@ type following struct {
 	r      *request
 	layout ring.Name
 	owners []id.Node
-	// surveys is set if all members know the messages of core.FormatWatchSurveys.
-	surveys bool
 	// before is the watcher's cursor, without the standbys that cannot be used.
 	before core.Cursor
 
@@ -45,10 +43,7 @@ func (t *following) begin(_ core.Now, _ *core.Out) outcome {
 	r := t.r
 	c := t.r.c
 	at := c.view.ReadLayout()
-	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), surveys: c.view.Agreed >= core.FormatWatchSurveys, before: r.Watch.Cursor}
-	if !t.surveys {
-		t.before.Sources = slices.DeleteFunc(slices.Clone(t.before.Sources), func(s core.Source) bool { return !s.IsExact() })
-	}
+	*t = following{r: r, layout: at.Name(), owners: at.Owners(r.partition), before: r.Watch.Cursor}
 	lists := len(t.before.Sources) == 0 || len(t.before.Listed) > 0
 	if lists && r.quorumPage == nil && t.isStrict() {
 		return r.readQuorumPage(t.before.Listed)
@@ -186,7 +181,7 @@ func (t *following) askForChanges(now core.Now, out *core.Out) {
 	n := t.left[0]
 	t.left = t.left[1:]
 	m := changesFrom(t.r.Watch, &t.before, n)
-	m.ByPrefix = t.surveys
+	m.ByPrefix = true
 	if q := t.r.quorumPage; q != nil {
 		m.Repairs = q.result.Page.Items
 		m.Continues = m.Continues && len(q.behind) > 0 // a list must begin where the page does
@@ -234,7 +229,7 @@ func (t *following) acceptAnswer() {
 	if q := t.r.quorumPage; q != nil {
 		t.answer = q.limit(t.answer)
 	}
-	t.next = newNextCursor(t.r.Watch, t.before, t.source, t.answer, t.owners, t.surveys)
+	t.next = newNextCursor(t.r.Watch, t.before, t.source, t.answer, t.owners)
 }
 
 // compare passes the latest answer to the comparison, and asks the next question.

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// forwardLimit is how long after its first sending a forwarded write may begin at most. Older releases get it as
-	// a time of the wall clock, so it is more than the clocks of a cluster differ.
+	// forwardLimit is how long after its first sending a forwarded write may begin at most.
 	forwardLimit = 10 * time.Second
 
 	// maxLate is how often one owner may refuse a write as late before it is not asked again. Each time it gets
@@ -43,17 +42,15 @@ type forwards struct {
 	handover  handover
 }
 
-// executor is a node that may have executed the write, with the start and the limits of the first
+// executor is a node that may have executed the write, with the start and the limit of the first
 // forward to it. A node remembers the forwards of its present start, and only for a short time.
-// So it gets the same start and limits again, and refuses the write if it may have forgotten it.
+// So it gets the same start and limit again, and refuses the write if it may have forgotten it.
 // Otherwise it could execute the write twice after a restart and a layout change.
 type executor struct {
 	node  id.Node
 	start uint64
-	// beginBy is the Mono of the node until which the write may begin. It is 0 for a node of an older release.
+	// beginBy is the Mono of the node until which the write may begin.
 	beginBy time.Duration
-	// limit is the same for older releases, as a time of the wall clock.
-	limit time.Duration
 	// sent counts the forwards that the node may have executed.
 	sent int
 }
@@ -67,9 +64,6 @@ type try struct {
 	asksClock bool
 	// late counts the tries that the node has refused as late.
 	late int
-	// refused is set at the first refusal. Those of older releases do not name their attempt, so another one may be a
-	// copy of it, though the try that followed is being executed.
-	refused bool
 }
 
 func (fs *forwards) find(n id.Node) int {
@@ -148,7 +142,7 @@ func (f *forwarding) listOwners() {
 }
 
 // message returns the write with the time until which it may begin. If the clock of the node is not known, it first
-// returns a forward that each release refuses, because the refusal has the clock.
+// returns a forward that the node refuses, because the refusal has the clock.
 func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	r, c := f.r, f.r.c
 	invariant.Check(!f.mayBegin(), "no node is asked while another one may begin the write")
@@ -163,8 +157,8 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	to.sent++
 	c.counters.Forwarded++
 	return &core.Forward{
-		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
-		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.forwardedUpdate(), Restore: r.Restore, Context: r.Context, Options: options,
+		Start: to.start, BeginBy: to.beginBy, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
+		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.Update, Restore: r.Restore, Context: r.Context, Options: options,
 	}, r.Size()
 }
 
@@ -187,12 +181,12 @@ func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
 	if !f.counts() { // otherwise there is no next node
 		until = min(until, r.calls.answerBy(now, p, r.Size(), r.Deadline))
 	}
-	fs.executors = append(fs.executors, executor{node: p.Node, start: known.Start, beginBy: clock.Earliest(until), limit: now.Wall + forwardLimit})
+	fs.executors = append(fs.executors, executor{node: p.Node, start: known.Start, beginBy: clock.Earliest(until)})
 	return &fs.executors[len(fs.executors)-1]
 }
 
 func (f *forwarding) notSent(e *core.Envelope) {
-	if m, ok := e.Msg.(*core.Forward); ok && m.Limit != 0 { // otherwise it asks only for the clock
+	if m, ok := e.Msg.(*core.Forward); ok && m.BeginBy != 0 { // otherwise it asks only for the clock
 		f.r.forwards.notExecuted(e.To)
 	}
 }
@@ -204,8 +198,6 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	if m.Attempt != 0 && m.Attempt != t.attempt {
 		return false
 	}
-	mayBeCopy := t.refused && m.Attempt == 0
-	t.refused = t.refused || !t.asksClock
 	switch {
 	case m.Why == core.RefusedStart:
 		return true
@@ -215,10 +207,10 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 		fs.executors = slices.DeleteFunc(fs.executors, func(e executor) bool { return e.node == p.Node })
 		t.late, p.slack = t.late+1, now.Mono-p.sent
 		f.r.refusals.searching = f.r.refusals.searching || m.Searching
-	case m.Why != core.RefusedExpired && !mayBeCopy:
+	case m.Why != core.RefusedExpired:
 		fs.notExecuted(p.Node)
 	}
-	if m.Clock != 0 || t.asksClock {
+	if m.Clock != 0 {
 		f.readClock(now, p, m.Clock)
 	}
 	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {

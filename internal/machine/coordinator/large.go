@@ -35,7 +35,7 @@ type partial struct {
 // needsOnlyFields reports whether the request can do without the whole key.
 func (r *request) needsOnlyFields() bool {
 	switch {
-	case r.found.partial.off, r.c.view.Agreed < core.FormatSummaries:
+	case r.found.partial.off:
 		return false
 	case r.Op == core.OpGet:
 		return r.Names != nil && r.Options.Repair != core.RepairBlocking && !r.Options.ForWrite
@@ -128,14 +128,4 @@ func (r *request) repairBeside(now core.Now, out *core.Out) {
 func (r *request) readWhole() outcome {
 	r.found = findings{partial: partial{off: true}, searches: r.found.searches}
 	return r.readAgain()
-}
-
-// forwardedUpdate returns the update, which may be nil, in a form that all members read.
-func (r *request) forwardedUpdate() *types.Update {
-	if !r.Update.IsTransaction() || r.c.view.Agreed >= core.FormatSummaries {
-		return r.Update
-	}
-	t := *r.Update.Transaction
-	t.Reads = nil
-	return &types.Update{Transaction: &t}
 }

@@ -41,7 +41,7 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	at := c.view.ReadLayout()
 	r.calls.policy = policy{retries: true}
 	r.countVotesAs(quorum.Read)
-	if r.reportsUnconfirmed() && c.config.MinW == 0 { // fewer than W answers would confirm nothing
+	if r.Options.ForWrite && c.config.MinW == 0 { // fewer than W answers would confirm nothing
 		r.rule.Chosen = max(r.rule.Need(at), r.writeQuorum(at))
 	}
 	l.layout, l.own, l.merged, l.pages, l.root = at.Name(), nil, nil, nil, core.TreeHash{}

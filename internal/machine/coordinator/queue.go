@@ -93,8 +93,6 @@ func (c *Coordinator) checkReady(now core.Now, q *core.Request, out *core.Out) b
 		c.refuseRequest(q, core.CodeNotReady, out)
 	case c.Backlog(now).IsLate(now.Mono, q.Arrived, q.Deadline):
 		c.refuseExpired(q, core.CodeOverloaded, out)
-	case may == core.CodeUnsupported:
-		c.refuseUnsupported(q, out)
 	case may == core.CodeNotReady:
 		c.awaitClock(now, q, out)
 	case may != core.CodeOK:
@@ -122,51 +120,12 @@ func (c *Coordinator) isOfOtherCluster(q *core.Request) bool {
 	return !of.IsZero() && of.Partitions() != c.view.ReadLayout().Partitions()
 }
 
-// mayBegin returns why a write that needs a newer format or a right clock cannot begin, or CodeOK.
+// mayBegin returns why a write that needs a right clock cannot begin, or CodeOK.
 func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
-	switch f := q.Format(); {
-	case f != core.FormatReleased && c.view.Agreed < f:
-		return core.CodeUnsupported
-	case q.NeedsClock():
+	if q.NeedsClock() {
 		return c.writeClockCode(now, q)
 	}
 	return core.CodeOK
-}
-
-// maxUnagreed limits the requests that wait until the members agree on a format, which happens once for each format
-// in the life of a cluster.
-const maxUnagreed = 1024
-
-// refuseUnsupported refuses a request that needs a format on which the members have not agreed. If all members may read
-// it, the request waits until they have agreed that each of them must.
-func (c *Coordinator) refuseUnsupported(q *core.Request, out *core.Out) {
-	switch {
-	case c.view.Possible < q.Format():
-		c.refuseRequest(q, core.CodeUnsupported, out)
-	case len(c.unagreed.waiting) >= maxUnagreed:
-		c.refuseRequest(q, core.CodeOverloaded, out)
-	default:
-		c.unagreed.add(q)
-	}
-}
-
-// NeedsFormat returns the newest format that a request waits for, or 0.
-func (c *Coordinator) NeedsFormat() (f core.Format) {
-	for _, q := range c.unagreed.waiting {
-		f = max(f, q.Format())
-	}
-	return f
-}
-
-// submitAgreed submits the requests that have waited for the agreement, if the view has it.
-func (c *Coordinator) submitAgreed(now core.Now, out *core.Out) {
-	if f := c.NeedsFormat(); f == 0 || c.view.Agreed < f {
-		return
-	}
-	for _, q := range c.unagreed.waiting {
-		c.Submit(now, q, out)
-	}
-	c.unagreed = queue{}
 }
 
 // admitQueued admits the requests that wait, as far as the limit allows it.
@@ -187,13 +146,6 @@ func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
 func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
 	c.limiter.RefuseLate(now.Mono, func(q *core.Request, code core.Code) { c.refuseExpired(q, code, out) })
 	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
-	c.unagreed.refuseLate(now, func(q *core.Request) {
-		code := core.CodeTimeout
-		if c.view.Format < q.Format() {
-			code = core.CodeUnsupported
-		}
-		c.refuseRequest(q, code, out)
-	})
 }
 
 // refuseLate removes the requests that have waited for too long, and returns their number.
@@ -227,8 +179,8 @@ func (c *Coordinator) refuseExpired(q *core.Request, code core.Code, out *core.O
 }
 
 // allWaiting returns the lists of the requests that have not begun.
-func (c *Coordinator) allWaiting() [6][]*core.Request {
-	return [...][]*core.Request{c.limiter.AllWaiting(), c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
+func (c *Coordinator) allWaiting() [5][]*core.Request {
+	return [...][]*core.Request{c.limiter.AllWaiting(), c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
 }
 
 // Abandon answers all clients that wait, since the node stops.

@@ -17,7 +17,7 @@ type quorumPage struct {
 // isStrict reports whether each page of a list needs a quorum.
 func (t *following) isStrict() bool {
 	// The source alone may have missed acknowledged writes. Its list would lack rows, or show rows that were deleted.
-	return !t.r.rule.Sloppy && t.surveys
+	return !t.r.rule.Sloppy
 }
 
 // lacksQuorumPage reports whether the source begins a list whose first rows must still be read from a quorum.

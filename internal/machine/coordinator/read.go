@@ -79,7 +79,7 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	r.askForFields(m, p)
 	size := r.found.own.Size()
 	isExcerpt := m.Names != nil && r.found.partial.indexed
-	if (isExcerpt || size >= cmp.Or(r.c.config.DigestBytes, digestBytes)) && r.c.view.Format >= core.FormatReadDigests {
+	if isExcerpt || size >= cmp.Or(r.c.config.DigestBytes, digestBytes) {
 		p.known, p.knownDigest = r.found.own, core.DigestOf(r.found.own)
 		m.Known = p.knownDigest
 	}

@@ -9,8 +9,8 @@ import (
 // A stopping node finishes the forwarded writes that it has begun, and refuses new ones. Otherwise their senders would get
 // no answer, and could not ask another owner to execute an increment or a transaction. Package node has the whole sequence.
 
-// refusedStopping is the refusal of a stopping node. Every release concludes from it that the write was not executed, asks
-// the next node at once, and does not ask this one again. Older releases could not decode a new reason.
+// refusedStopping is the refusal of a stopping node. The sender concludes from it that the write was not executed, asks
+// the next node at once, and does not ask this one again. Release 0.9 could not decode a new reason.
 const refusedStopping = core.RefusedHintsFull
 
 // arrivals is what an orderly stop must know of the forwards that this shard gets.

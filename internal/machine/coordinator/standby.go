@@ -68,9 +68,6 @@ func (c *standbyCheck) question() (id.Node, *core.Follow) {
 	}
 	m.Continues, m.After, m.Reached = !c.isNew, s.Arrival, s.Reached
 	m.Root, m.NextExpiry = c.cursor.answer.Root, c.cursor.answer.NextExpiry
-	if !c.cursor.surveys {
-		m.Survey = core.NoSurvey
-	}
 	return s.Node, m
 }
 
@@ -90,7 +87,7 @@ func (c *standbyCheck) take(m *core.Followed) bool {
 		c.conclude(m)
 	case m.Current: // the whole partition is the same
 		c.cursor.keep(core.Source{Node: s.Node, Arrival: m.Through})
-	case c.cursor.surveys:
+	default:
 		if c.isNew {
 			s.Arrival = m.Through
 			c.cursor.keep(*s)

@@ -79,7 +79,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
-	case max(m.view.Agreed, m.view.Possible) < formatOf(q):
+	case max(m.view.Agreed, m.view.Agreed) < formatOf(q):
 		refusal := core.NotExecuted(core.CodeUnsupported)
 		refusal.LargeValue = isLarge(q.Size())
 		m.finish(q, refusal, out)

@@ -25,40 +25,23 @@ type listing struct {
 	keys int // in the window at its beginning
 }
 
-// listRequest returns the request for the list of an owner's keys, and how many of the items it
-// covers. It is nil if the items must be sent at once. Nodes of older releases may list keys that
-// are not durable.
-func listRequest(v *core.View, after core.Key, items []core.Item) (ask *core.BucketAsk, covered int) {
+// listRequest returns the request for the list of an owner's keys among the items. It is nil if the items must be sent at once.
+func listRequest(v *core.View, after core.Key, items []core.Item) *core.BucketAsk {
 	size := 0
 	for i := range items {
 		size += items[i].Set.Size()
 	}
-	if size < minListed || v.Format < core.FormatDecisions {
-		return nil, len(items)
+	if size < minListed {
+		return nil
 	}
-	ask = &core.BucketAsk{After: after}
 	partitionBits := uint8(bits.TrailingZeros(uint(v.ReadLayout().Partitions())))
-	if v.Format >= core.FormatCells { // one scan, instead of one for each leaf
-		offset := func(i int) uint32 { return merkle.Offset(uint64(items[i].Key.Position()), partitionBits) }
-		ask.Spans = []core.TreeSpan{{First: offset(0), Last: offset(len(items) - 1)}}
-		return ask, len(items)
-	}
-	for i := range items {
-		leaf := uint32(merkle.LeafAt(uint64(items[i].Key.Position()), partitionBits))
-		if n := len(ask.Leaves); n > 0 && ask.Leaves[n-1] == leaf {
-			continue
-		}
-		if len(ask.Leaves) == core.MaxBucketLeaves {
-			return ask, i
-		}
-		ask.Leaves = append(ask.Leaves, leaf)
-	}
-	return ask, len(items)
+	offset := func(i int) uint32 { return merkle.Offset(uint64(items[i].Key.Position()), partitionBits) }
+	return &core.BucketAsk{After: after, Spans: []core.TreeSpan{{First: offset(0), Last: offset(len(items) - 1)}}}
 }
 
 // askForLists asks the owners for their lists. No key is sent to an owner before it has answered.
 func (q *pusher) askForLists(now core.Now, l *listing, out *core.Out) {
-	invariant.Check(l.keys > 0 && len(l.ask.Leaves) <= core.MaxBucketLeaves, "a list covers some keys, and no more leaves than an owner accepts")
+	invariant.Check(l.keys > 0, "a list covers some keys")
 	for _, p := range q.keys.open {
 		p.hash = q.local.Hash(p.key, p.set)
 		for i := range p.Targets {
@@ -77,11 +60,7 @@ func (q *pusher) askForList(now core.Now, l *listing, t *peercall.Target, out *c
 		return
 	}
 	cost := admission.MessageCost + admission.ItemCost*l.keys
-	if q.view.Format >= core.FormatPullPauses { // the owner keeps its own rate
-		q.pool.Charge(now.Mono, &q.slot, cost)
-	} else {
-		q.pool.ChargeRemote(now.Mono, &q.slot, cost)
-	}
+	q.pool.Charge(now.Mono, &q.slot, cost) // the owner keeps its own rate
 }
 
 // listAnswered processes the list of an owner, and sends it what it lacks. An owner that refuses

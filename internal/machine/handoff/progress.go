@@ -125,10 +125,7 @@ func (p *pull) saveFilled(out *core.Out) {
 func (p *pull) saveProgress(stored progress, out *core.Out) {
 	stored.Cluster, stored.From, stored.Gain = p.view.Cluster, p.from.Name(), p.gain
 	p.puller.progress[p.partition] = stored
-	// While the cluster can go back to an older release, only a disk that needs the record gets it.
-	if p.view.MustCopyPartitions() || p.view.Agreed >= core.FormatFill {
-		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: stored.encode()})
-	}
+	out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: stored.encode()})
 }
 
 // removeProgress removes the record of a partition, if there is one.

@@ -122,16 +122,16 @@ func (q *pusher) fillWindow(now core.Now, out *core.Out) {
 		q.waitUntil(now, now.Mono+retryPause)
 		return
 	}
-	ask, covered := listRequest(q.view, q.scan.after, items)
-	q.scan.done, q.due = done && covered == len(items), now.Mono
+	ask := listRequest(q.view, q.scan.after, items)
+	q.scan.done, q.due = done, now.Mono
 	owners := q.liveOwners(partition)
-	for _, item := range items[:covered] {
+	for _, item := range items {
 		q.scan.after = item.Key
 		q.keys.add(&push{Request: peercall.NewRequest(partition, owners), key: item.Key, set: item.Set}, q.newID())
 	}
 	invariant.Check(len(q.keys.open) <= pushWindow, "a window has at most pushWindow keys")
 	if ask != nil {
-		q.askForLists(now, &listing{peercall.NewRequest(partition, owners), ask, covered}, out)
+		q.askForLists(now, &listing{peercall.NewRequest(partition, owners), ask, len(items)}, out)
 		return
 	}
 	for _, owner := range owners {

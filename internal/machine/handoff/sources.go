@@ -162,8 +162,6 @@ func (p *pull) needsHints(n id.Node) bool {
 	peer, known := p.view.Peer(n)
 	oldVotesCount := p.refill && p.stage == firstHints && p.puller.oldVotesEnd != 0
 	switch {
-	case max(p.view.Agreed, p.view.Possible) < core.FormatFill:
-		return false
 	case !known:
 		return p.from.Has(n) && !p.isOfOtherDatacentre()
 	case oldVotesCount:

@@ -1,8 +1,6 @@
 package membership
 
 import (
-	"fmt"
-
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -24,18 +22,8 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		refuse(core.CodeNotReady, "this node is not in a cluster yet")
 	case m.topology.Forming():
 		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
-	case m.health.NonVoter() != "":
-		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not support this operation; upgrade all nodes first", m.health.NonVoter()))
 	case st.VotersLost && !c.AcceptsLoss && len(c.Lost) == 0:
 		refuse(core.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to continue")
-	case c.AcceptsLoss && !m.voting.CanBeginLine():
-		refuse(core.CodeUnsupported, "some members may run a release that cannot accept the loss of all voters; upgrade all nodes; if they have just started, try again in a moment")
-	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatDatacentres:
-		refuse(core.CodeRefused, "some members may run a release that does not support datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Kind == core.DrainDatacentre && max(m.health.Format(), m.topology.Agreed()) < core.FormatDrains:
-		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
-	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatFallbackLimits:
-		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	default:
 		m.voting.Add(now, c, out)
 	}

@@ -63,8 +63,8 @@ type Config struct {
 	AntiEntropy bool
 	// Kept has the ranges of the store whose discarded records the node keeps.
 	Kept core.Lost
-	// Format is the newest format that this node announces and agrees on. 0 means core.FormatNewest. The simulator sets an
-	// earlier one to upgrade clusters.
+	// Format is the newest format that this node announces and agrees on. 0 means core.FormatNewest. The simulator sets
+	// core.FormatOldest to upgrade clusters.
 	Format core.Format
 
 	GossipInterval time.Duration
@@ -90,6 +90,8 @@ type Config struct {
 	ForceServe bool
 	// HasSetAside says that the data directory has data that the node has set aside.
 	HasSetAside bool
+	// Fenced says that releases up to 0.9 refuse the data directory; see core.Out.Fence.
+	Fenced bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool
 	// CacheLimits, RedisDatabase0 and IP are announced to the peers; see core.Member.

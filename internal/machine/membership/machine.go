@@ -44,6 +44,7 @@ type Machine struct {
 	firstStamp core.Stamp // of the layouts that the disk had at the start
 	drain      drain
 	admission  admission
+	releases   releaseCheck
 
 	started bool
 	now     time.Duration // time of the latest step
@@ -89,7 +90,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	m.upkeep = upkeep.New(m.topology, m.health, m.roster, m.disk, m.planner, m.voting, m.guarding)
 	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare},
 		store, m.topology, m.health, m.roster, m.gossip, m.rng, count)
-	m.written = written{indexed: s.Indexed.Begin(s.Incarnation), left: s.Left}
+	m.written = written{indexed: s.Indexed.Begin(s.Incarnation), left: s.Left, fenced: cfg.Fenced}
 	m.written.layouts.Update(m.topology.Revision.Layouts)
 	m.written.decisions.Update(m.topology.Revision.Decisions)
 	if storedDatacentre(s, cfg.Self) != cfg.Datacentre {
@@ -105,20 +106,32 @@ func (m *Machine) Begin(now core.Now, out *core.Out) {
 		out.Failed = core.ErrRemoved
 		return
 	}
+	m.roster.Begin()
+	if m.needsFence() {
+		m.beginReleaseCheck(now)
+	} else {
+		m.start(now, out)
+	}
+	m.finishStep(now, out)
+}
+
+// start starts the parts that change the disk or the cluster.
+func (m *Machine) start(now core.Now, out *core.Out) {
 	m.started = true
 	m.health.Begin(now)
-	m.roster.Begin()
 	m.disk.Begin(now)
 	m.gossip.Schedule(now)
 	if m.joiner.FormsAlone() {
 		m.formCluster([]core.Member{m.roster.Self}, out)
 	}
-	m.finishStep(now, out)
 }
 
 // finishStep ends each step. Each part sees what the parts before it have changed. The writes
 // come before the messages, so that a change of the identity holds these back.
 func (m *Machine) finishStep(now core.Now, out *core.Out) {
+	if m.releases.isOpen() {
+		m.advanceReleaseCheck(now, out)
+	}
 	if !m.started {
 		return
 	}
@@ -139,6 +152,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.advanceAdmission()
 	m.advanceSources(now)
 	m.joiner.FinishJoins(now, out)
+	m.joiner.GiveUpOnOlderSeeds(now, out)
 	m.disk.Advance(now, m.guarding.Newest.Guard != nil)
 	m.persist(now, out)
 	if m.roster.CanSend() {
@@ -172,6 +186,9 @@ func (m *Machine) afterRound(now core.Now, out *core.Out) {
 
 // Next returns when to call Tick. ok is false if nothing is due at any time.
 func (m *Machine) Next() (mono time.Duration, ok bool) {
+	if m.releases.isOpen() {
+		return m.releases.askAt, m.roster.CanSend()
+	}
 	if !m.started {
 		return 0, false
 	}
@@ -212,10 +229,6 @@ func (m *Machine) Shard(now core.Now, r core.ShardReport, out *core.Out) {
 	m.gossip.DetectStall(now)
 	if r.Shard >= 0 && r.Shard < len(m.planner.Reports) {
 		m.planner.SetReport(r)
-		if r.NeedsFormat > m.topology.Agreed() {
-			m.upkeep.RequestWaits()
-			m.gossip.AskFormats(now, out)
-		}
 		if r.Guarded.Needs != 0 {
 			m.upkeep.RequestWaits()
 		}

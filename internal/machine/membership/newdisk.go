@@ -35,7 +35,7 @@ func (m *Machine) advanceAdmission() {
 func (m *Machine) isAdmitted() bool {
 	decisions := &m.topology.Decisions
 	if decisions.Number == 0 {
-		// Members of release 0.1 cannot vote, so the disk would wait for ever.
+		// The disks of release 0.1 have no decisions until their layout change has ended, and that may wait for this disk.
 		return true
 	}
 	// A decision that names this disk is younger than the disk, and so follows all decisions that the lost disk has known.

@@ -30,7 +30,7 @@ func (m *Machine) judgeOldDisk(failure error, e *core.Envelope, sender *core.Mem
 		// them would bring deleted keys back. That it is a holder in the newest layout is not enough, because there may
 		// have been other layouts in between.
 		return fmt.Errorf("%w; %w", failure, core.ErrFormerHolder)
-	case state.Format >= core.FormatFallbackLimits && slices.ContainsFunc(known, m.lacksDecisions):
+	case slices.ContainsFunc(known, m.lacksDecisions):
 		return nil // the member has not confirmed the disk; its next answer has the decisions, and exposes the disk again
 	}
 	return failure

@@ -11,6 +11,7 @@ type written struct {
 	identity, members, layouts, datacentres, decisions, votes, ownVotes, guard, fill revision.Seen
 
 	left    bool
+	fenced  bool           // see core.Out.Fence
 	indexed stored.Indexed // of this start
 }
 
@@ -25,6 +26,7 @@ type drain struct{ durable, revision uint64 }
 func (m *Machine) persist(now core.Now, out *core.Out) {
 	w, t, batch := &m.written, m.topology, m.batches.latest+1
 	inCluster := m.roster.Cluster != 0
+	m.fenceIfNeeded(out)
 	m.persistIdentity(out)
 	if m.disk.WriteStamp(now, out) {
 		m.batches.stamp = batch
@@ -50,8 +52,7 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		m.batches.guard = batch
 		stored.WriteGuard(out, m.guarding.Newest)
 	}
-	// While the cluster can go back to an older release, only a disk that needs the record gets it.
-	if (m.filling.Disk.Joined || t.Agreed() >= core.FormatFill) && w.fill.Update(m.filling.Revision) && inCluster {
+	if w.fill.Update(m.filling.Revision) && inCluster {
 		stored.Write(out, stored.FillRecord, stored.EncodeFill(m.filling.Disk))
 	}
 	if w.left != m.planner.HasLeft {

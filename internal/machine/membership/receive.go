@@ -25,6 +25,8 @@ func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	case e.Reply && e.To != "" && e.To != m.roster.Self.ID:
 		m.counters.Invalid++ // the answer is for the node that had this address before
 		m.redialUnanswered(out)
+	case m.releases.isOpen():
+		m.noteRelease(now, e, out)
 	default:
 		m.receive(now, e, out)
 	}
@@ -86,9 +88,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 		m.gossip.Reply(now, e, sender.Addr, state, out)
 	case m.topology.IsOfOtherLine(&sender, state):
 		m.refuseOtherLine(&sender, state)
-		if state.Format >= core.FormatDecisionLines { // the answer lets the sender report the second cluster too
-			m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.roster.Cluster), out)
-		}
+		m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.roster.Cluster), out) // so the sender reports the second cluster too
 	case m.isFromOlder(e, state):
 		m.roster.RefuseOlder(now, &sender, state.Format)
 	case m.refuseSources(now, e, &sender, state, out):

@@ -25,7 +25,7 @@ func (m *Machine) View() *core.View {
 	}
 	v := &core.View{
 		Self: r.Self.ID, Cluster: r.Cluster, HomeID: t.HomeID, Layouts: t.Published, OtherDatacentres: t.OthersView(),
-		Format: m.health.Format(), Possible: m.health.PossibleFormat(), Agreed: t.Agreed(), Clock: m.health.Clock,
+		Agreed: t.Agreed(), Clock: m.health.Clock,
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedDatacentres) > 0 || len(s.Line) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
@@ -161,6 +161,8 @@ func (m *Machine) memberStatuses() []core.MemberStatus {
 // serves. The text follows the words "waits for".
 func (m *Machine) waitReason() string {
 	switch {
+	case m.releases.isOpen():
+		return "the other members to say which releases they run"
 	case !m.started:
 		return "its start to complete"
 	case m.roster.Duplicate != nil:

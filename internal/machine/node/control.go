@@ -57,6 +57,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		Format:         o.Format,
 		ForceServe:     o.ForceServe,
 		HasSetAside:    o.HasSetAside,
+		Fenced:         o.Fenced,
 		InMemory:       o.InMemory,
 		CacheLimits:    o.CacheLimits.String(),
 		RedisDatabase0: o.RedisDatabase0,

@@ -59,6 +59,7 @@ type Options struct {
 	Spare          bool        // join without partitions, to replace another node
 	ForceServe     bool        // serve a disk that may be an old copy, without asking the peers
 	HasSetAside    bool        // see membership.Config
+	Fenced         bool        // see membership.Config
 	InMemory       bool        // see membership.Config
 	Seeds          []string    // addresses; a new node with seeds joins their cluster and never forms one
 	// AntiEntropyInterval is the maximum time between two comparisons with a peer. If it is 0, this node

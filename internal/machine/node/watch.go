@@ -89,8 +89,8 @@ func (s *Shard) notifyOf(now core.Now, topic ring.Position, out *core.Out) {
 
 // lease asks the owners of a key for notices. The answer does not wait for them, because a read follows on the same connections.
 func (s *Shard) lease(now core.Now, r *core.Request, out *core.Out) {
-	code := core.CodeUnsupported
-	if l := s.view.ReadLayout(); l != nil && max(s.view.Format, s.view.Agreed) >= core.FormatRows {
+	code := core.CodeNotReady
+	if l := s.view.ReadLayout(); l != nil {
 		code = core.CodeOK
 		topic := r.Key.Position()
 		for _, n := range l.Owners(l.At(topic)) {

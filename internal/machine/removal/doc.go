@@ -33,7 +33,7 @@
 //
 // A round begins so late that a tombstone stays for Config.TTL. A key that has expired need not wait
 // for that. A node drops and removes nothing while its wall clock may be wrong. No round runs during
-// a layout change, or before the members have agreed on core.FormatRemovalRounds.
+// a layout change.
 //
 // The due index has an entry for each record that expires or can be removed at some time. So a search
 // costs as much as there is to do, however many keys are stored. If an earlier release has used the

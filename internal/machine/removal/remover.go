@@ -147,11 +147,8 @@ func (rm *Remover) SetView(now core.Now, v *core.View) {
 // pauseOf returns why no round can run in a view.
 func pauseOf(v *core.View) core.RemovalPause {
 	changing := slices.ContainsFunc(v.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Phase != core.PhaseDone })
-	switch {
-	case len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing:
+	if len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing {
 		return core.PausedForLayout
-	case v.Agreed < core.FormatRemovalRounds:
-		return core.PausedForUpgrade
 	}
 	return core.NotPaused
 }

@@ -23,8 +23,7 @@ func (rm *Remover) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 }
 
-// refuse returns why a request is refused, or 0 if it is valid. It refuses all requests of releases before core.FormatRemovalRounds,
-// because these compute another digest of the members.
+// refuse returns why a request is refused, or 0 if it is valid.
 func (rm *Remover) refuse(e *core.Envelope) core.Refusal {
 	l, stamp := rm.layout, rm.view.Stamp()
 	if p, ok := rm.view.Peer(e.From); ok && l != nil && rm.view.IsForeign(e.From) {

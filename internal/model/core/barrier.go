@@ -23,7 +23,7 @@ const (
 	StepPassed             // all nodes learn that the barrier is complete
 )
 
-// The messages of barriers. They need FormatBarriers.
+// The messages of barriers.
 type (
 	// Barrier asks a shard to do a step, and how far it is. The source is the sender's datacentre, and the envelope's partition is
 	// the index of the shard. It may be repeated. Reply: BarrierReply, or Refused if the receiver knows other Members.

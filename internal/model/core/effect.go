@@ -160,6 +160,8 @@ type Out struct {
 	// durable and beside later ones. Until they are durable, each read or write between their first and last key waits. Then
 	// the shard is told. It has one ingest at a time, as the last effect of a drain.
 	Ingest []Write
+	// Fence, from Control, makes releases up to 0.9 refuse the data directory. That must be durable before any other effect.
+	Fence bool
 	// Sync says that the batch must be committed with Sync, whatever the settings say.
 	Sync        bool
 	Sends       []Envelope
@@ -225,7 +227,7 @@ func (o *Out) Reset() {
 	clear(o.Prefetches)
 	o.Prefetches = o.Prefetches[:0]
 	clear(o.Ingest)
-	o.Ingest, o.Failed, o.Sync = o.Ingest[:0], nil, false
+	o.Ingest, o.Failed, o.Sync, o.Fence = o.Ingest[:0], nil, false, false
 }
 
 // SendAfter sends a message when a batch is durable, or at once if batch is 0.
@@ -291,8 +293,6 @@ type ShardReport struct {
 	Guarded  GuardedReport
 	Forwards ForwardReport
 	Links    []Link // only of the first shard; immutable
-	// NeedsFormat is the newest format that a request waits for, until all members must read it; 0: none waits.
-	NeedsFormat Format
 }
 
 // RepairReport counts the read repairs of a shard or a node since the start of the process.

@@ -25,7 +25,7 @@ const (
 	prefixTenure    = 'o' // what an owner of guarded keys keeps about one partition
 	prefixRows      = 'r' // a record of the index of one partition's rows
 
-	// These are derived from the records of guarded keys, from FormatGuardedIndexes on.
+	// These are derived from the records of guarded keys.
 	prefixGuardedTree    = 'u'
 	prefixGuardedJournal = 'v'
 	prefixGuardedDue     = 'w'
@@ -137,7 +137,7 @@ func IsTallyKey(storeKey []byte) bool {
 }
 
 // pullRecords is the beginning of the names of control records that the shards write: one for each partition that
-// this node copies or has copied. Older releases ignore control records that they do not know.
+// this node copies or has copied.
 const pullRecords = "pull-"
 
 // PullKey returns the store key of the record that says how far a partition is copied.

@@ -22,10 +22,10 @@ type ListOptions struct {
 	Prefix []byte // of the keys; empty: all keys
 	Limit  Limit  // 0 means the largest one
 	Data   bool   // whether the sets have their values
-	// Rows, unless it is nil, has the keys of an OpRange and their order. It needs FormatRows.
+	// Rows, unless it is nil, has the keys of an OpRange and their order.
 	Rows *RowRange
 	// Collections asks for the last row of each collection whose name has the prefix. After is then any row of the collection
-	// behind which the list continues. It needs FormatCollectionLists.
+	// behind which the list continues.
 	Collections bool
 }
 

@@ -94,7 +94,7 @@ type Member struct {
 	Lag     Lag    // the guarded keys that it has missed
 	Fill    Fill   // what its disk must still copy
 	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
-	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
+	// owners since it knows these disks. 0: it compares nothing.
 	Compared uint64
 	Redis    RedisOffer
 	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
@@ -166,14 +166,12 @@ const MaxSources = id.MaxMembers
 // GossipState is the content of a Gossip or GossipReply.
 type GossipState struct {
 	Cluster uint64
-	// Format is the newest format that the sender reads; 0 means FormatReleased. Nodes learn a
-	// member's format only from the member itself, because nodes of the first release do not
-	// pass it on.
+	// Format is the newest format that the sender reads. Release 0.1 sends 0.
 	Format Format
 	// DiskStamp is the newest disk stamp that is durable at the sender. Remembers is the newest
 	// one of the receiver that the sender knows. 0: none.
 	DiskStamp, Remembers uint64
-	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it.
+	// Unverified says that the sender's disk may be an old copy.
 	Unverified bool
 	// Sources has the instances of the disks whose data the sender may have taken, at most MaxSources. It is empty unless the
 	// sender's disk is provisional.
@@ -259,14 +257,8 @@ type View struct {
 	Space *Space
 	// Caches has the caches that exceed their limits.
 	Caches []CacheTarget
-	// Format is the newest format that all members read, according to what this node has heard
-	// since its start; 0 means FormatReleased.
-	Format Format
-	// Possible is the newest format that all members may read. It differs from Format until this node
-	// has heard from all members that are alive.
-	Possible Format
 	// Agreed is the oldest format that a member may read, as the cluster has decided. It never gets
-	// older, even if a member is replaced or starts again.
+	// older, even if a member is replaced or starts again. It is at least FormatOldest.
 	Agreed Format
 	// Older has the members whose programs cannot read Agreed, sorted. They get no messages, and
 	// theirs are dropped.

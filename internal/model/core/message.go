@@ -71,24 +71,24 @@ type (
 		Key Key
 		Set version.Siblings
 		// Compare asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
-		// replica's set from before the merge. Older releases ignore this.
+		// replica's set from before the merge.
 		Compare bool
 		// Whole is 0 unless Set has only the difference that a write has made. Then it is the DigestOf the whole set, and
-		// the receiver answers RefusedDifference unless its merge has this digest. It needs FormatDifferences.
+		// the receiver answers RefusedDifference unless its merge has this digest.
 		Whole uint64
-		// Summary stands for Set if it is not nil. The receiver answers RefusedDifference if it needs the set. It needs FormatSummaries.
+		// Summary stands for Set if it is not nil. The receiver answers RefusedDifference if it needs the set.
 		Summary *version.Summary
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct {
 		Unfilled bool // as in ReadReply; only set if the Apply has asked to compare
 		// Rate is how many bytes a second the background work that has asked may move, for the sake of the sender's clients.
-		// It is 0 for other requests, and from older releases.
+		// It is 0 for other requests.
 		Rate int64
 	}
 
 	// Slice is an Apply for up to MaxSliceKeys keys of a partition, in the order of the store. The receiver may refuse it
-	// after it has stored some of them. It needs FormatSlices. Reply: Applied.
+	// after it has stored some of them. Reply: Applied.
 	Slice struct{ Items []Item }
 
 	// Hint asks a fallback to store a sibling set for an owner that cannot be reached, and to
@@ -125,7 +125,7 @@ type (
 		// Known is the DigestOf a set that the sender has, or 0.
 		Known uint64
 		// Names allows an excerpt for these fields as the answer. Since, which is the clock of the sender's replica, allows a summary. At most
-		// one of both is set. They need FormatSummaries.
+		// one of both is set.
 		Names types.Names
 		Since *version.Clock
 	}
@@ -136,7 +136,6 @@ type (
 		Excerpt bool
 		Summary *version.Summary
 		// Replaced answers Read.Write. It has the dots of the write's replaced versions, and is nil if there are none.
-		// An older release does not name the dots, so its clock is empty.
 		Replaced *version.Clock
 		// Unfilled says that the sender's disk has not copied the partition yet, so that it may lack acknowledged writes.
 		Unfilled bool
@@ -155,8 +154,7 @@ type (
 	// receiver's clock. Reply: Forwarded.
 	Forward struct {
 		Start    uint64        // the receiver's start
-		BeginBy  time.Duration // the receiver's Mono after which no version is minted; 0: one side is an older release
-		Limit    time.Duration // Wall after which the write is not executed, if there is no BeginBy
+		BeginBy  time.Duration // the receiver's Mono after which no version is minted; 0: the sender asks only for that clock
 		Timeout  time.Duration // time that the receiver may take for the execution
 		Attempt  uint32        // grows with each try; an attempt that was refused is never executed
 		Fallback bool          // no owner can be reached: the receiver mints the version into its hints
@@ -171,7 +169,7 @@ type (
 	// Forwarded has the result of a Forward.
 	Forwarded struct {
 		Result Result
-		Clock  time.Duration // the Mono of the node that answers; 0: it is an older release
+		Clock  time.Duration // the Mono of the node that answers
 	}
 
 	// Pull asks an owner for the next part of a partition. The receiver must already have
@@ -181,11 +179,11 @@ type (
 		After  Key       // continue after this key; none: from the beginning
 		// Known has the first half of the TreeHash of each key that the sender has after After,
 		// up to Until. The receiver omits these sets from its reply. Until is the zero key at
-		// the end of the partition. Receivers that read only FormatParts ignore both.
+		// the end of the partition.
 		Known []uint64
 		Until Key
 		// Hints asks any member for its hints instead of its replicas. It refuses while it coordinates a request for the
-		// partition that is older than the sender's first Pull. This needs FormatFill.
+		// partition that is older than the sender's first Pull.
 		Hints bool
 		// Root is the root of the sender's hash tree, or zero. A receiver with the same root has nothing to send.
 		Root TreeHash
@@ -207,7 +205,7 @@ type (
 	Refused struct {
 		Why Refusal
 		// Attempt is that of a refused Forward, and Clock the Mono of the node that refuses it. Both are 0 for other
-		// requests, and from older releases.
+		// requests.
 		Attempt uint32
 		Clock   time.Duration
 		// Searching is set if the write became late while the node searched for versions that its client has seen.

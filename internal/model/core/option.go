@@ -70,7 +70,7 @@ type Options struct {
 	// returns the key as it was before the change.
 	Previous bool
 	// IfExists has a write that reads a quorum end with CodeNotFound if it finds nothing but tombstones, and W owners
-	// store these. Older releases ignore it.
+	// store these.
 	IfExists bool
 	// ForWrite says that a write may end with what this get, list or range finds. The result then says what W owners are not known
 	// to store, and the caller sends a Confirmation for each such key that it does not write. Only the coordinator uses it.

@@ -6,14 +6,14 @@ const (
 	// MaxPublishedBytes limits the sum of Publication.Size in a Published. A larger envelope would be split by the transport, and later
 	// ones could overtake it.
 	MaxPublishedBytes = 250 << 10
-	// MaxPublicationData limits the data of a message. From FormatPublishedParts on, one that does not fit into a Published is sent in parts.
+	// MaxPublicationData limits the data of a message. One that does not fit into a Published is sent in parts.
 	MaxPublicationData = 2 << 20
 	// PublicationBytes is the memory of a Publication beside its channel and its data.
 	PublicationBytes = 48
 )
 
 // Published carries the messages that clients of Redis have published at its sender. Envelope.Start names the sender's process,
-// which counts its messages. It needs FormatPublish, has no reply, and is never sent again.
+// which counts its messages. It has no reply, and is never sent again.
 type Published struct {
 	Before   uint64        // the number of messages that the process has sent before these
 	Quiet    time.Duration // the time since it has sent the last of them

@@ -21,7 +21,7 @@ const (
 // The messages of removal rounds (contributing/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
 // repeat them. Both sides must have the same layouts, and the same digest Members of the members and of the holders' starts.
 type (
-	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes. It needs FormatRemovalRounds.
+	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes.
 	// Reply: Tracked.
 	Track struct {
 		Round       uint64 // a new number for each round, and the seed of its filters
@@ -105,9 +105,8 @@ type RemovalPause uint8
 
 // The reasons.
 const (
-	NotPaused        RemovalPause = iota
-	PausedForUpgrade              // the members have not agreed on FormatRemovalRounds
-	PausedForLayout               // a layout is changing, in any datacentre
+	NotPaused       RemovalPause = iota
+	PausedForLayout              // a layout is changing, in any datacentre
 )
 
 // Plus returns the sum of f and o, with the blocker that has blocked for longer, and the older overdue key.

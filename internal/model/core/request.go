@@ -81,7 +81,7 @@ func (q *Request) Collection() Collection {
 }
 
 // Confirmation returns a write that changes nothing. It succeeds when W nodes store a state of the key that covers what a read has
-// found. It is a transaction without steps, so it needs FormatOrdinaryTransactions.
+// found. It is a transaction without steps.
 func Confirmation(key Key, found version.Clock) *Request {
 	return &Request{Op: OpUpdate, Key: key, Update: &types.Update{Transaction: &types.Transaction{}}, Context: found, HasContext: true}
 }
@@ -103,27 +103,6 @@ func sizeOf(value []byte, u *types.Update, r *Restore) int {
 		return len(r.Encoded)
 	}
 	return len(value)
-}
-
-// Format returns the format that all members must read before a request can begin.
-func (q *Request) Format() Format {
-	switch {
-	case q.ListsCollections():
-		return FormatCollectionLists
-	case q.Update.IsTransaction():
-		return FormatOrdinaryTransactions
-	case !q.Collection().IsZero():
-		return FormatRows
-	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsExpire():
-		return FormatChangeTTL
-	case q.Op == OpUpdate, q.Op.restores() && q.Options.Typed:
-		return FormatTypes
-	case q.Options.Previous:
-		return FormatPreviousValues
-	case q.Options.Expires != 0 || q.Op.restores():
-		return FormatExpiry
-	}
-	return FormatReleased
 }
 
 // NeedsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and

@@ -5,7 +5,7 @@ import "time"
 // MaxScriptBytes limits the source of a Redis script.
 const MaxScriptBytes = 64 << 10
 
-// The messages with which a node fetches a Redis script. They need FormatScriptFetch.
+// The messages with which a node fetches a Redis script.
 type (
 	// ScriptAsk asks for a script in the receiver's own cache. Reply: ScriptReply.
 	ScriptAsk struct {

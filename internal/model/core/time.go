@@ -14,7 +14,7 @@ type Now struct {
 	// back. It includes the time for which the machine was suspended, so it may jump ahead.
 	Mono time.Duration
 	// Wall is the time since the Unix epoch. It may jump, so it is only used as the timestamp
-	// of versions, for the expiries of values, and for the limits of writes that older releases forward. A wrong
+	// of versions, and for the expiries of values. A wrong
 	// clock never loses a write whose value does not expire.
 	Wall time.Duration
 	// Resumed is the Mono at which the process last went on after it had stood still for MinStandstill or

@@ -8,7 +8,7 @@ type Connection uint64
 type Traffic uint8
 
 const (
-	// TrafficQuiet is from a connection with few requests under way. Nodes of older releases send only this kind.
+	// TrafficQuiet is from a connection with few requests under way.
 	TrafficQuiet Traffic = iota
 	// TrafficBusy is from a connection with many requests under way, such as a pipeline.
 	TrafficBusy

@@ -46,7 +46,7 @@ type (
 		Unknown   []uint32
 		Elsewhere []uint32
 	}
-	// CellsAsk asks for the cells of some leaves of the partition's tree. It needs FormatCells. Reply: CellsReply.
+	// CellsAsk asks for the cells of some leaves of the partition's tree. Reply: CellsReply.
 	CellsAsk struct {
 		Leaves []uint32 // ascending
 		Depth  uint8    // of the sender's tree
@@ -60,7 +60,7 @@ type (
 	// store. Reply: BucketReply.
 	BucketAsk struct {
 		Leaves []uint32   // ascending
-		Spans  []TreeSpan // ascending, and without overlaps; they need FormatCells
+		Spans  []TreeSpan // ascending, and without overlaps
 		After  Key        // continue after this key; none: from the beginning
 	}
 	// BucketReply has keys with the hashes of their sibling sets.
@@ -92,10 +92,8 @@ const (
 	MaxTreeNodes = 1024
 	// MaxTreeCells limits the cells in a CellsReply, to 64 KiB.
 	MaxTreeCells = 4096
-	// MaxBucketLeaves limits the leaves or spans in a BucketAsk. Each needs a scan. Nodes that do not read
-	// FormatDecisions accept only OldBucketLeaves.
+	// MaxBucketLeaves limits the leaves or spans in a BucketAsk. Each needs a scan.
 	MaxBucketLeaves = 128
-	OldBucketLeaves = 32
 	// MaxBucketKeys limits the keys in a BucketReply, to half a MiB if the keys have the
 	// maximum length. The scan is short enough that it does not delay other requests of the
 	// event loop.

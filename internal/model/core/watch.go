@@ -18,7 +18,7 @@ type Arrival struct {
 }
 
 // Source is an owner whose changes after an arrival turn a watcher's rows into its own. For each row, the watcher has the
-// owner's state, or the row has changed there after the arrival. The other fields name exceptions, and need FormatWatchSurveys.
+// owner's state, or the row has changed there after the arrival. The other fields name exceptions.
 type Source struct {
 	Node id.Node
 	Arrival
@@ -64,8 +64,7 @@ type Watch struct {
 	Resumes bool
 }
 
-// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty. Before FormatWatchSurveys, all
-// notices have the topic Position.
+// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty.
 func (c Collection) PrefixTopic(prefix []byte) ring.Position {
 	return ring.Hash(append(c.Bytes(), prefix...))
 }
@@ -105,7 +104,7 @@ type Mark struct {
 	Number  uint64 // of its latest change, or 0
 }
 
-// The messages of watches. They need FormatRows.
+// The messages of watches.
 type (
 	// Follow asks an owner for the next durable states of rows, and leaves a lease on the collection. Reply: Followed.
 	Follow struct {
@@ -119,7 +118,6 @@ type (
 		Root       TreeHash
 		NextExpiry int64
 
-		// The other fields need FormatWatchSurveys.
 		Reached  uint64   // as in Source
 		Keys     []string // sort keys; without a survey, the answer has only the first of these rows, changed or not
 		Survey   Survey   // is answered unless Root is the same

@@ -16,7 +16,7 @@ import (
 const MaxRemoved = 1024
 
 // State is the sum of all decisions. It is immutable, and so are its slices. The zero State
-// means that nothing was decided yet, as in a cluster of an older release.
+// means that nothing was decided yet, as on a disk of release 0.1.
 type State struct {
 	Number  uint64    // number of decisions so far
 	Line    Line      // from which decisions these descend
@@ -345,10 +345,6 @@ func (s State) WithNewDisk(d Disk) State {
 	}
 	return s
 }
-
-// Ordered reports whether an operator has decided something that nodes of older releases do
-// not know.
-func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas > 0 }
 
 // Equal reports whether both states are the same.
 func (s *State) Equal(o *State) bool {

@@ -9,11 +9,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// The values of Forgetting.Paused.
-const (
-	PausedForUpgrade = "upgrade"
-	PausedForLayout  = "layout"
-)
+// PausedForLayout is the value of Forgetting.Paused during a layout change.
+const PausedForLayout = "layout"
 
 const (
 	// longOverdue is the delay from which an operator must act, as in the alert DynamoRemovalOverdue.
@@ -22,7 +19,6 @@ const (
 	removalSubject = "the removal of deleted and expired keys is "
 	overduePrefix  = removalSubject + "overdue by "
 	blockedPrefix  = "tombstones are not removed: "
-	untilUpgraded  = "paused until all members run the new release; finish the upgrade, and start or remove dead members"
 )
 
 // Overdue is the oldest deleted or expired key that a healthy cluster would already have removed.
@@ -48,17 +44,13 @@ func removalOf(st *core.ClusterStatus, at *time.Location) Forgetting {
 	if f.OverdueSince != 0 {
 		out.Overdue = Overdue{Since: time.Unix(0, int64(f.OverdueSince)).In(at), Node: string(st.Self), WaitsFor: string(f.OverdueFor)}
 	}
-	switch f.Pause {
-	case core.NotPaused:
-	case core.PausedForUpgrade:
-		out.Paused = PausedForUpgrade
-	case core.PausedForLayout:
+	if f.Pause == core.PausedForLayout {
 		out.Paused = PausedForLayout
 	}
 	return out
 }
 
-// IsAboutRemoval reports whether the note says that the removal of keys is overdue, paused or blocked.
+// IsAboutRemoval reports whether the note says that the removal of keys is overdue or blocked.
 func (n Note) IsAboutRemoval() bool {
 	return strings.HasPrefix(n.Text, removalSubject) || strings.HasPrefix(n.Text, blockedPrefix)
 }
@@ -70,8 +62,6 @@ func (n *noteList) addRemoval(st *Status, now time.Time) {
 		waited := max(now.Sub(f.Overdue.Since), time.Minute).Truncate(time.Minute) // now may come from another clock
 		text := fmt.Sprintf("%s%s on %s: %s", overduePrefix, strings.TrimSuffix(waited.String(), "0s"), f.Overdue.Node, st.whyOverdue())
 		*n = append(*n, Note{Text: text, Urgent: waited >= longOverdue})
-	case f.Paused == PausedForUpgrade:
-		*n = append(*n, Note{Text: removalSubject + untilUpgraded})
 	default:
 		n.when(f.BlockedBy.ID != "", blockedPrefix+"since %s node %s has not confirmed them", f.BlockedBy.Since.Format(time.RFC3339), f.BlockedBy.ID)
 	}
@@ -82,8 +72,6 @@ func (st *Status) whyOverdue() string {
 	paused, peer := st.Forgetting.Paused, st.Forgetting.Overdue.WaitsFor
 	dead := slices.ContainsFunc(st.Members, func(m Member) bool { return m.ID == peer && m.Status == "dead" })
 	switch {
-	case paused == PausedForUpgrade:
-		return "it is " + untilUpgraded
 	case paused == PausedForLayout:
 		return "it is paused until the layout change ends; 'dynamo layout' says what the change waits for"
 	case dead:

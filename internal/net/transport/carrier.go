@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -10,14 +11,20 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
 
-var (
-	// ErrUnsupported means that a peer does not understand a carrier.
-	ErrUnsupported = errors.New("the node does not understand this protocol")
+// ErrFinished means that a peer has accepted a message and wants no more over this connection.
+// That is no failure, so the next connection may follow at once.
+var ErrFinished = errors.New("the peer has closed the connection")
 
-	// ErrFinished means that a peer has accepted a message and wants no more over this connection.
-	// That is no failure, so the next connection may follow at once.
-	ErrFinished = errors.New("the peer has closed the connection")
-)
+// OlderReleaseError means that a peer runs a release before 0.9. It gets no messages, because it could misread them.
+type OlderReleaseError struct {
+	// Format is the newest format that the peer reads. It is 0 if the peer has answered like release 0.1, which may also
+	// mean that it is some other HTTP server.
+	Format core.Format
+}
+
+func (e *OlderReleaseError) Error() string {
+	return fmt.Sprintf("the peer reads message format %d, and at least %d is needed", e.Format, core.FormatOldest)
+}
 
 // Carrier is a protocol that carries messages over a connection.
 type Carrier struct {
@@ -31,10 +38,6 @@ type Carrier struct {
 
 	// PartBytes is the size of a part of a large message.
 	PartBytes int
-
-	// Fallback is used for a connection if Handshake returns ErrUnsupported. The next connection
-	// tries this carrier again, because the node may have been upgraded. It may be nil.
-	Fallback *Carrier
 }
 
 // Link is a connection to a peer that has sent its hello. One goroutine at a time sends, and another

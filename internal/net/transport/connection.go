@@ -24,7 +24,6 @@ type connection struct {
 	link      Link
 	prompt    Prompt // the same link, or nil if it cannot send without blocking
 	partBytes int
-	format    core.Format // newest format that the peer reads
 	nodes     certs.Nodes // who the peer can be
 	born      time.Time
 	pauses    uint64 // pause count of this process before it connected
@@ -47,11 +46,7 @@ func (t *Transport) connect(ctx context.Context, carrier *Carrier, addr string, 
 		}
 	}
 	c := &connection{partBytes: carrier.PartBytes, pauses: t.pauses.Now()}
-	err := t.handshake(ctx, c, carrier, addr, r)
-	if errors.Is(err, ErrUnsupported) && carrier.Fallback != nil {
-		return t.connect(ctx, carrier.Fallback, addr, r)
-	}
-	if err != nil {
+	if err := t.handshake(ctx, c, carrier, addr, r); err != nil {
 		return nil, err
 	}
 	c.prompt, _ = c.link.(Prompt)
@@ -62,8 +57,11 @@ func (t *Transport) connect(ctx context.Context, carrier *Carrier, addr string, 
 	return c, nil
 }
 
-// reportConnectFailure passes an error of connect on to Options.ConnectFailed.
+// reportConnectFailure passes an error of connect on to Options.OlderRelease and Options.ConnectFailed.
 func (t *Transport) reportConnectFailure(addr string, err error) {
+	if older, ok := errors.AsType[*OlderReleaseError](err); ok && t.options.OlderRelease != nil {
+		t.options.OlderRelease(addr, older.Format)
+	}
 	// A timeout may mean that this process was suspended, and says nothing about the peer then.
 	netErr, isNetErr := errors.AsType[net.Error](err)
 	timedOut := errors.Is(err, errConnectTimeout) || isNetErr && netErr.Timeout()
@@ -88,7 +86,7 @@ func (t *Transport) handshake(ctx context.Context, c *connection, carrier *Carri
 		} else if r.node != "" {
 			expected = certs.Nodes{} // the certificate is that of another node, so no hello is right
 		}
-		c.link, c.format, err = carrier.Handshake(conn, addr, expected)
+		c.link, err = greet(carrier, conn, addr, expected)
 	}
 	if !stop() {
 		if err == nil {
@@ -100,6 +98,17 @@ func (t *Transport) handshake(ctx context.Context, c *connection, carrier *Carri
 		_ = conn.Close()
 	}
 	return err
+}
+
+// greet waits for the hello of a peer, and refuses a peer whose release is too old.
+func greet(carrier *Carrier, conn net.Conn, addr string, expected certs.Nodes) (Link, error) {
+	link, format, err := carrier.Handshake(conn, addr, expected)
+	if err == nil && format < core.FormatOldest {
+		// An older voter must not even get a proposal. It would complete the decision, and then stop because of its format.
+		_ = link.Close()
+		return nil, &OlderReleaseError{Format: max(format, 1)} // release 0.1 sends no format
+	}
+	return link, err
 }
 
 // receive passes on the peer's answers until the connection or ctx ends.

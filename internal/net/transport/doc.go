@@ -3,7 +3,7 @@
 // sending, and a server that passes what it receives to the Transport:
 //
 //	tcpframes   frames over TCP; the default
-//	grpcstream  a gRPC stream; also for nodes of the first release
+//	grpcstream  a gRPC stream
 //	httpjson    JSON over HTTP
 //
 // Package wire encodes and checks the messages, and package mux divides one listening address
@@ -15,7 +15,8 @@
 // requests and replies of all shards for this address use it. So two nodes have two connections,
 // and messages use each of them in one direction. In the other direction the server sends its hello
 // and its answers to parts. Nothing is sent before the hello has arrived. So the sender knows that
-// messages for a node that is down, suspended or unreachable were not sent.
+// messages for a node that is down, suspended or unreachable were not sent. The hello has the peer's message
+// format, and a peer that does not read core.FormatOldest gets no messages.
 //
 // Flush sends on the caller's goroutine if the link can do so without blocking. Otherwise the
 // goroutine of the peer yields the processor once, so that others can add their envelopes, and

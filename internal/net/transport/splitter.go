@@ -120,9 +120,6 @@ func (p *peer) sendLarge() (more bool) {
 	}
 	now := p.t.options.Mono()
 	p.expire(now)
-	if p.conn.format < core.FormatParts {
-		return p.sendWhole(now)
-	}
 	p.begin(now)
 	c := &p.splitter
 	next := c.next()
@@ -263,27 +260,6 @@ func (p *peer) abortTransfers() {
 			p.fail(l.envelope)
 		}
 	}
-}
-
-// sendWhole sends the next large envelope to a node that does not understand parts, as one
-// message. If it is too large for that, it fails.
-func (p *peer) sendWhole(now time.Duration) (more bool) {
-	e, size, ok := p.queue.TakeLarge()
-	if !ok {
-		return false
-	}
-	defer p.queue.Release(size)
-	switch {
-	case e.Deadline <= now:
-		p.expired(e)
-	case size > wire.MaxWholeBytes:
-		p.t.tooLarge(p.addr, size, wire.MaxWholeBytes)
-		p.fail(e)
-	case !p.reaches(e):
-	default:
-		p.send(now, e)
-	}
-	return true
 }
 
 // expire cancels messages whose time has passed.

@@ -45,6 +45,9 @@ type Options struct {
 	// listens there. It must not block, and may be nil.
 	ConnectFailed func(addr string)
 
+	// OlderRelease is called when an attempt to connect to addr has ended with an OlderReleaseError. It must not block, and may be nil.
+	OlderRelease func(addr string, format core.Format)
+
 	// QueueBytes lowers the limits of each peer's queue for a node with little memory. It applies to the small envelopes and to
 	// the large ones separately. 0 keeps the limits.
 	QueueBytes int64

@@ -45,7 +45,7 @@ type Ordinary struct {
 	// A script that calls TIME needs a snapshot with the owner's clock. An empty transaction then takes the place of the read.
 	usesTime  bool // a script of the latest run has called TIME
 	fetching  bool // the latest request was that transaction
-	fromOwner bool // known is from the owner, although an older release sends no clock
+	fromOwner bool // known is from the owner, and so has its clock
 }
 
 // NewOrdinary returns the queue of a key in database 0.

@@ -276,9 +276,6 @@ func (c *call) failWith(op core.Op, code core.Code, line string) {
 	if c.keys > 1 && op.IsWrite() && !c.atomic {
 		line += "; the other keys of the command may have been written"
 	}
-	if code == core.CodeUnsupported {
-		c.countRefusal(c.command.Name, refusal.Upgrade)
-	}
 	if code == core.CodeSetTooLarge {
 		c.countRefusal(c.command.Name, refusal.TooLarge)
 	}

@@ -57,9 +57,6 @@ func (e *effects) Admit(m core.Publication, totalBytes int) onekey.Reply {
 	if e.refused == "" {
 		e.refused = e.check(m, totalBytes, hasSpace)
 	}
-	if e.refused == errNoChannels || e.refused == errNoParts {
-		e.Refuse("publish", refusal.Upgrade)
-	}
 	if e.refused != "" {
 		return onekey.Abort(e.refused)
 	}
@@ -74,9 +71,6 @@ func (e *effects) check(m core.Publication, totalBytes int, hasSpace bool) strin
 	}
 	if sentinel.IsChannel(string(m.Channel)) {
 		return "ERR only the nodes publish on " + string(m.Channel) + ", because Sentinel clients follow its messages; use another channel"
-	}
-	if len(m.Data) > pubsub.PartBytes && t.server.Peers.Agreed() < core.FormatPublishedParts {
-		return errNoParts
 	}
 	if totalBytes <= e.reserved {
 		return ""

@@ -31,9 +31,8 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 
 // expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later expiry counts.
 func (c *call) expire(e syntax.Expiry, only types.Condition) {
-	previous := c.session.server.returnsPrevious()
 	unconditional := only == 0
-	if previous && unconditional && !e.IsPast(now()) {
+	if unconditional && !e.IsPast(now()) {
 		c.extend(e.At)
 		return
 	}
@@ -47,12 +46,9 @@ func (c *call) expire(e syntax.Expiry, only types.Condition) {
 		case !e.IsPast(now()):
 			r.then = func(r *request) { r.found = r.result.Number > 0 }
 			r.setExpiry(e.At, false)
-		case previous:
+		default:
 			r.then = func(r *request) { r.found = r.typ() != types.None }
 			r.removeAt(e, true)
-		default:
-			r.found = true
-			r.removeAt(e, false)
 		}
 	})
 	c.reply = replyFound
@@ -88,7 +84,6 @@ func (c *call) getAndExpire(e syntax.Expiry, line string) {
 			before = r.shown()
 		}
 	}
-	previous := c.session.server.returnsPrevious()
 	c.get(c.key, func(r *request) {
 		before = r.value()
 		switch {
@@ -99,10 +94,8 @@ func (c *call) getAndExpire(e syntax.Expiry, line string) {
 			c.failArgument(line)
 		case !e.Given || e.At == before.Expires:
 		case e.IsPast(now()):
-			if previous {
-				r.then = changed
-			}
-			r.removeAt(e, previous)
+			r.then = changed
+			r.removeAt(e, true)
 		default:
 			r.then = changed
 			r.setExpiry(e.At, true)

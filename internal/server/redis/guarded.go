@@ -133,7 +133,7 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 	}
 	c.addJob(j, func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failWith(op, r.Code, failureOfCommand(op, &j.Command, &r))
+			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
 			then(r.Reply)
 		}

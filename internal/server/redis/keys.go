@@ -4,23 +4,12 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// deleteEach deletes the keys that it finds, also expired ones, and counts those that existed. While a write cannot return what it has
-// replaced, it reads each key first.
+// deleteEach deletes the keys that it finds, also expired ones, and counts those that existed.
 func (c *call) deleteEach(args [][]byte) {
 	deleted := c.replyCount()
-	previous := c.session.server.returnsPrevious()
-	removeFound := func(r *request) {
-		if r.typ() == types.None && !expiry.HasContent(r.result.Set, false) {
-			return
-		}
-		deleted(r)
-		r.release() // many keys with large values may wait for their deletes
-		r.remove(false)
-	}
 	seen := make(map[string]struct{}, len(args)-1)
 	for _, arg := range args[1:] {
 		if _, twice := seen[string(arg)]; twice {
@@ -28,15 +17,11 @@ func (c *call) deleteEach(args [][]byte) {
 		}
 		seen[string(arg)] = struct{}{}
 		r := c.next(arg)
-		switch {
-		case r == nil:
+		if r == nil {
 			return
-		case previous:
-			r.Op, r.Options, r.then = core.OpDelete, core.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
-			r.start(&r.Request)
-		default:
-			r.read(removeFound)
 		}
+		r.Op, r.Options, r.then = core.OpDelete, core.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
+		r.start(&r.Request)
 	}
 }
 

@@ -32,20 +32,10 @@ func (c *call) awaitTurnToPublish() {
 	}
 }
 
-// errNoChannels is the error until the members have agreed on core.FormatPublish. A client cannot hasten that: subscribers retry
-// by themselves, and would end the time in which an operator can go back to the older release.
-const errNoChannels = "ERR unsupported: publish and subscribe begin 10 minutes after all members have been upgraded"
-
-// errNoParts is the same for messages above pubsub.PartBytes, and core.FormatPublishedParts.
-const errNoParts = "ERR a message can have 240 KiB until 10 minutes after all members have been upgraded, and then 2 MiB"
-
 // checkChannels returns an error line if the node cannot pass messages at present.
 func (s *Server) checkChannels() string {
-	switch {
-	case !s.Backend.Status().Serving:
+	if !s.Backend.Status().Serving {
 		return failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady))
-	case s.Peers.Agreed() < core.FormatPublish:
-		return errNoChannels
 	}
 	return ""
 }

@@ -23,18 +23,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
-// Peers carries published messages between nodes.
-type Peers interface {
-	pubsub.Peers
-	// Agreed returns the format that all members read.
-	Agreed() core.Format
-}
-
 // Options has the options of a Server.
 type Options struct {
 	Backend     rules.Pipeline
 	Batches     *batch.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
-	Peers       Peers
+	Peers       pubsub.Peers
 	ScriptPeers script.Peers // nil: scripts are not fetched from other nodes
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
@@ -81,7 +74,6 @@ type Server struct {
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
 	flushes   [core.MaxDatabase + 1]flushQueue // by database
-	previous  atomic.Bool                      // returnsPrevious is true, and stays so
 
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands
@@ -141,12 +133,3 @@ func (s *Server) databaseOf(number uint8) uint8 { return cmp.Or(number, s.Databa
 
 // ChannelStats returns the figures of publish and subscribe.
 func (s *Server) ChannelStats() pubsub.Stats { return s.broker.Stats() }
-
-// returnsPrevious reports whether the members have agreed on a format in which a write returns what it has replaced. DEL
-// must also work without that, while nodes are upgraded.
-func (s *Server) returnsPrevious() bool {
-	if !s.previous.Load() && core.Format(s.Backend.Status().Decisions.Format) >= core.FormatPreviousValues {
-		s.previous.Store(true)
-	}
-	return s.previous.Load()
-}

@@ -92,9 +92,6 @@ func (c *call) mayReceiveMessages(kind pubsub.Kind, names []string) bool {
 		}
 	}
 	line := t.server.checkChannels()
-	if line == errNoChannels {
-		c.countRefusal(c.command.Name, refusal.Upgrade)
-	}
 	c.fail(line)
 	return line == ""
 }

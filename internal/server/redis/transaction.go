@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -138,15 +137,6 @@ func transactionLimit(database uint8) int64 {
 		return maxTransactionBytes
 	}
 	return maxGuardedTransactionBytes
-}
-
-// failureOfCommand is failureOfJob for guarded keys. It also explains why an older release refuses a command with many keys.
-func failureOfCommand(op core.Op, cmd *onekey.Command, r *batch.Result) string {
-	if r.Code == core.CodeUnsupported && len(cmd.Others) >= core.SmallTransactionKeys {
-		return fmt.Sprintf("ERR a transaction or script can use at most %d keys while a member runs release 0.6 or older; "+
-			"upgrade all nodes, or send fewer keys at a time", core.SmallTransactionKeys)
-	}
-	return failureOfJob(op, r)
 }
 
 // reserve reserves the memory of the commands, and reports whether there was enough. Small transactions need none.

@@ -58,6 +58,6 @@ func (r *request) setExpiry(at int64, previous bool) {
 	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: types.ExpireUpdate(), Options: core.Options{Expires: at, Previous: previous}})
 }
 
-// hasPrevious reports whether the result of expire has the key as it was. Nodes of release d80f058e do not return it, and
-// neither does a node that has recognized the request as a repeated one.
+// hasPrevious reports whether the result of expire has the key as it was. A node that has recognized the request as a
+// repeated one does not return it.
 func (r *request) hasPrevious() bool { return len(r.result.Set.Versions) > 0 }

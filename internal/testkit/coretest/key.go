@@ -10,14 +10,6 @@ import (
 // scenarios test both.
 func withRows() bool { return os.Getenv("DYNAMO_ROWS") != "" }
 
-// Format returns the format of messages that the results of Key need, or 0.
-func Format() core.Format {
-	if withRows() {
-		return core.FormatRows
-	}
-	return 0
-}
-
 // Key returns the ordinary key with a name. With DYNAMO_ROWS it returns a row of the collection with that name, which is in the
 // same partition.
 func Key[T string | []byte](partitions int, name T) core.Key {

@@ -72,9 +72,7 @@ func (d *Disk) HandleSources(now core.Now, from *core.Member, answers bool, stat
 	if !d.IsProvisional() || !answers {
 		return
 	}
-	// A verified disk is the best evidence that release 0.7 and earlier can give.
-	vouches := state.Vouches || state.Format < core.FormatDiskSources && !state.Unverified
-	if vouches && from.HomeID == d.roster.Self.HomeID { // another datacentre has other voters, and may have been removed whole
+	if state.Vouches && from.HomeID == d.roster.Self.HomeID { // another datacentre has other voters, and may have been removed whole
 		d.setSources(nil)
 		return
 	}

@@ -241,6 +241,15 @@ func (g *Gossip) AskFormats(now core.Now, out *core.Out) {
 	}
 }
 
+// AskAll sends a request to each member for which wanted returns true.
+func (g *Gossip) AskAll(now core.Now, wanted func(*roster.Peer) bool, out *core.Out) {
+	for _, p := range g.roster.Peers {
+		if wanted(p) {
+			g.gossipWith(now, p, true, out)
+		}
+	}
+}
+
 // AskClocks asks the members that had another time than this node, because their clocks may have been repaired.
 func (g *Gossip) AskClocks(now core.Now, out *core.Out) {
 	for _, p := range g.roster.Peers {

@@ -122,9 +122,6 @@ func (g *Gossip) appendMessage(sends []core.Envelope, now core.Now, e core.Envel
 // Vouches returns core.GossipState.Vouches for an answer to a new disk.
 func (g *Gossip) Vouches(now core.Now) bool { return g.disk.Vouches(now, g.topology.Decisions.Voters) }
 
-// OwnFormat returns the newest format that this node announces.
-func (g *Gossip) OwnFormat() core.Format { return g.health.OwnFormat() }
-
 // MessageTimeout is the time until a gossip message expires.
 func (g *Gossip) MessageTimeout() time.Duration {
 	return min(max(2*g.interval, minMessageTimeout), id.MaxMessageAge)

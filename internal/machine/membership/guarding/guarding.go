@@ -129,7 +129,7 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	now := g.Newest.Guard
 	number := now.NameOrZero().Number + 1
 	unused := now == nil && needed == 0 && !g.mustPrepare()
-	if unused || !g.topology.IsFirstDatacentre() || g.topology.LacksDatacentre() || g.topology.Agreed() < core.FormatGuarded {
+	if unused || !g.topology.IsFirstDatacentre() || g.topology.LacksDatacentre() {
 		return nil
 	}
 	if now.NameOrZero() != g.topology.Decisions.Guard.NameOrZero() {
@@ -162,9 +162,6 @@ func (g *Guarding) mustPrepare() bool {
 	if len(t.Others) < 2 {
 		// Two datacentres wait for a request. With a guard, each cut would fail the backups of clusters that never use
 		// guarded keys.
-		return false
-	}
-	if t.Agreed() < core.FormatEarlyGuards {
 		return false
 	}
 

@@ -29,7 +29,7 @@ func (jn *Joiner) AnswerJoiner(now core.Now, e *core.Envelope, joiner core.Membe
 		jn.addCandidates(&state)
 	case jn.isGoneOwner(joiner.ID):
 		state.Refusal = fmt.Sprintf("node %s was removed, and the others are still taking over its partitions; it can join when that is done", joiner.ID)
-	case jn.health.IsTooOld(asked.Format), asked.Format < core.FormatDecisions && (jn.topology.Decisions.Ordered() || jn.topology.Forming()):
+	case jn.health.IsTooOld(asked.Format):
 		state.Refusal = "the node's release is too old for this cluster; install the release of the other nodes"
 	case taken:
 		jn.counters.Taken++

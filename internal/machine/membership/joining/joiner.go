@@ -54,6 +54,7 @@ type Joiner struct {
 	lastJoiner      id.Node       // the node that last got this cluster's layouts to join it
 	lastJoinerUntil time.Duration // until when lastJoiner may still appear as a member
 	founding        founding
+	older           olderSeed
 }
 
 // New returns a Joiner that asks its seeds as soon as this node may send.
@@ -74,6 +75,7 @@ func (jn *Joiner) FormsAlone() bool {
 // Reset ends the attempts to found or to leave a cluster, because this node has another one, or none.
 func (jn *Joiner) Reset(now core.Now) {
 	jn.founding, jn.leaving = founding{turnSince: core.Never}, false
+	jn.older = olderSeed{}
 	if jn.roster.Cluster == 0 {
 		jn.nextSeedRequest = now.Mono
 	}
@@ -146,6 +148,8 @@ func (jn *Joiner) isAdmitted(now core.Now, s *seed, e *core.Envelope, state *cor
 		s.setAnswer(now, refused, state.Cluster, fmt.Sprintf("seed %s sent invalid layouts", s.addr))
 	case tooOld != nil:
 		s.setAnswer(now, refused, state.Cluster, tooOld.Error())
+	case state.Format == core.FormatOldest && core.Format(state.Decisions.Format) < core.FormatOldest:
+		jn.refuseOlder(now, s, state.Cluster, topology.UnfinishedUpgradeError(string(e.From)))
 	case jn.reasonToStay(now, out) != "":
 		jn.leaving = false // joinResult returns the reason
 	default:

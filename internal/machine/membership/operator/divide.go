@@ -40,7 +40,6 @@ func (a *applier) setCopies() {
 	}
 	if a.state.Home == "" {
 		a.state.Home = a.largestDatacentre(all)
-		a.state.Format = max(a.state.Format, uint32(core.FormatDatacentres))
 	}
 	for _, c := range all {
 		a.setCopiesOf(c)

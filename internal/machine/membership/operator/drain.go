@@ -19,7 +19,6 @@ func (a *applier) drain(datacentre string) {
 		a.refuse("%s", obstacle)
 	default:
 		a.state.Drain = a.state.Number + 1
-		a.state.Format = max(a.state.Format, uint32(core.FormatDrains))
 	}
 }
 

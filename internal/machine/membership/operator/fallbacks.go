@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -14,7 +13,6 @@ func (a *applier) setFallbacks() {
 	}
 	a.state.Fallbacks = a.state.Fallbacks.WithLimit(limit)
 	if limit != ring.AllFallbacks {
-		a.state.Format = max(a.state.Format, uint32(core.FormatFallbackLimits))
 		a.note("a write will need %d of the %d nodes that may store its key", a.st.Quorums.W, min(a.layout.OwnerCount()+limit, len(a.layout.Members())))
 	}
 	for i := range a.st.OtherDatacentres {

@@ -158,21 +158,15 @@ func (t *Topology) Learn(s *decision.State) {
 }
 
 // Agreed returns the oldest format that a member may read.
-func (t *Topology) Agreed() core.Format {
+func (t *Topology) Agreed() core.Format { return max(t.DecidedFormat(), core.FormatOldest) }
+
+// DecidedFormat returns the newest format that a datacentre has decided on. On the disks of older releases it is below core.FormatOldest.
+func (t *Topology) DecidedFormat() core.Format {
 	f := core.Format(t.Decisions.Format)
 	for i := range t.Others {
 		f = max(f, core.Format(t.Others[i].Decisions.Format))
 	}
 	return f
-}
-
-// CheckFormat returns an error if this program is too old for the decisions.
-func CheckFormat(s *decision.State) error {
-	if core.Format(s.Format) <= core.FormatNewest {
-		return nil
-	}
-	return fmt.Errorf("this release is too old for the cluster: it reads messages up to format %d, and the nodes have agreed on format %d; install the release of the other nodes",
-		core.FormatNewest, s.Format)
 }
 
 // AnyDecisions reports whether something holds for the decisions of this datacentre or of another one.

@@ -13,17 +13,14 @@ import (
 // can go back to the older release.
 const trialPeriod = 10 * time.Minute
 
-// RequestWaits notes that a request of a shard waits until the members agree on a format or a guard.
-func (u *Upkeep) RequestWaits() { u.formatNeeded++ }
-
 // WatchTrial notices the end of the trial period. Call it once in each round of gossip.
 func (u *Upkeep) WatchTrial(now core.Now) {
 	if u.upgradeComplete(now) {
-		u.formatNeeded++
+		u.occasions++
 	}
 }
 
-// upgradeComplete reports whether this datacentre should decide on the newest format, although no request needs it.
+// upgradeComplete reports whether this datacentre should decide on the newest format.
 func (u *Upkeep) upgradeComplete(now core.Now) bool {
 	switch {
 	case core.Format(u.topology.Decisions.Format) == core.FormatNewest:
@@ -38,7 +35,7 @@ func (u *Upkeep) upgradeComplete(now core.Now) bool {
 		// it, and no downgrade would be possible.
 		return false
 	}
-	return u.health.Format() == core.FormatNewest && now.Mono-u.health.FormatsSince >= trialPeriod
+	return u.health.AllRead(core.FormatNewest) && now.Mono-u.health.FormatsSince >= trialPeriod
 }
 
 // requireFormat returns the change by which all members must read a format.
@@ -47,12 +44,4 @@ func requireFormat(f core.Format) func(decision.State) decision.State {
 		s.Format = max(s.Format, uint32(f))
 		return s
 	}
-}
-
-// neededFormat returns the newest format that a request of this node waits for, or 0.
-func (u *Upkeep) neededFormat() (f core.Format) {
-	for i := range u.planner.Reports {
-		f = max(f, u.planner.Reports[i].NeedsFormat)
-	}
-	return f
 }

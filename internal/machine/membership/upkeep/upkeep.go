@@ -33,9 +33,9 @@ type Upkeep struct {
 	voting   *voting.Voting
 	guarding *guarding.Guarding
 
-	kind         kind          // of Wanted
-	formatNeeded uint64        // revision: counts the occasions to agree on a format
-	inputs       revision.Seen // of Wanted
+	kind      kind          // of Wanted
+	occasions uint64        // revision: counts the requests that wait for a guard, and the rounds after the trial period
+	inputs    revision.Seen // of Wanted
 }
 
 // kind is the kind of a change.
@@ -50,7 +50,7 @@ const (
 	allowPlan            // this node has planned the next layout
 	removeFinished       // a node without partitions has stopped
 	foundDatacentre      // a datacentre has enough nodes for copies of its own
-	agreeOnFormat        // a request waits until each member must read its format
+	raiseFormat          // the decisions come from the disks of a release before 0.9
 	firstGuard           // a request waits for a guard
 	changeGuard          // the guard needs another second group, or none
 	finishGuard          // the second group has copied its partitions
@@ -65,11 +65,14 @@ func New(t *topology.Topology, h *health.Monitor, r *roster.Roster, d *diskage.D
 // Reset forgets the change, because this node has another cluster or datacentre.
 func (u *Upkeep) Reset() { u.kind, u.Wanted = nothing, voting.Wanted{} }
 
+// RequestWaits notes that a request of a shard waits until the members agree on a guard.
+func (u *Upkeep) RequestWaits() { u.occasions++ }
+
 // Advance computes which change is needed, and when this node proposes it. While the cluster is
 // forming it does so each time, because heartbeats decide when it is complete.
 func (u *Upkeep) Advance(now core.Now) {
 	t := &u.topology.Revision
-	changed := u.inputs.Update(t.Layouts, t.Published, t.Decisions, t.Others, u.health.Revision, u.roster.Revision.Records, u.disk.Revision, u.guarding.Revision, u.planner.Revision, u.formatNeeded)
+	changed := u.inputs.Update(t.Layouts, t.Published, t.Decisions, t.Others, u.health.Revision, u.roster.Revision.Records, u.disk.Revision, u.guarding.Revision, u.planner.Revision, u.occasions)
 	if !changed && now.Mono < u.Next() && !u.topology.Forming() {
 		return
 	}
@@ -79,7 +82,7 @@ func (u *Upkeep) Advance(now core.Now) {
 		u.Reset()
 		return
 	case u.kind:
-	case agreeOnFormat, firstGuard, allowPlan, admitDisk:
+	case firstGuard, allowPlan, admitDisk:
 		u.Wanted.At = now.Mono // perhaps only this node knows of the request, plan or disk
 	default:
 		u.Wanted.At = now.Mono + time.Duration(u.rank())*voting.Timeout
@@ -134,8 +137,8 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 	switch {
 	case u.kind == completeValue && u.voting.Votes.Number == d.Number+1, now.Mono >= u.Next():
 		return completeValue, func(s decision.State) decision.State { return s }
-	case d.Number == 0 && (t.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
-		return nothing, nil // nodes of older releases cannot vote
+	case d.Number == 0 && t.Layouts.Phase != core.PhaseDone:
+		return nothing, nil // release 0.1 has begun this change without a vote, and the members may differ on who votes
 	case t.Layouts.Phase == core.PhaseCopy && d.IsOpen(newest.Name()) && u.planner.AllSynced(newest) && !t.FillsDatacentre(t.Layouts.Live[0], d):
 		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
 	case u.needsAdmission():
@@ -162,8 +165,8 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 			return s.WithoutLeaving(disk.Node).WithRemoved(decision.Removal{Disk: disk}).WithTakenOver(newest)
 		}
 	}
-	if f := u.neededFormat(); t.Agreed() < f && u.health.Format() >= f {
-		return agreeOnFormat, requireFormat(f)
+	if core.Format(d.Format) < core.FormatOldest {
+		return raiseFormat, requireFormat(core.FormatOldest)
 	}
 	if u.upgradeComplete(now) {
 		return endUpgrade, requireFormat(core.FormatNewest)

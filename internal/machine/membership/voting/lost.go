@@ -3,8 +3,6 @@ package voting
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
 
@@ -56,26 +54,4 @@ func (v *Voting) disksLeft(s *decision.State) []decision.Disk {
 		_, removed := s.FindRemoved(d)
 		return removed
 	})
-}
-
-// CanBeginLine reports whether the members can read the decisions of a new line. Dead members do not count, because they cannot
-// be removed without a decision.
-func (v *Voting) CanBeginLine() bool {
-	if v.topology.Agreed() >= core.FormatDecisionLines {
-		return true
-	}
-	isOlder := func(p *roster.Peer) bool {
-		return p.Health.Status != core.Dead && p.Health.Format < core.FormatDecisionLines
-	}
-	return v.gossip.OwnFormat() >= core.FormatDecisionLines && !slices.ContainsFunc(v.roster.Peers, isOlder)
-}
-
-// beginLine returns a decision without voters as the first one of a new line.
-func (v *Voting) beginLine(s decision.State) decision.State {
-	if !v.CanBeginLine() {
-		// A removal by force must also work during an upgrade from release 0.6.
-		return s
-	}
-	s.Format = max(s.Format, uint32(core.FormatDecisionLines))
-	return s.WithNewLine()
 }

@@ -92,7 +92,7 @@ func (v *Voting) Next(wanted *Wanted) time.Duration {
 // propose begins the first round of a new proposal.
 func (v *Voting) propose(now core.Now, out *core.Out) {
 	base := v.topology.Decisions
-	if base.Number == 0 { // the cluster comes from an older release
+	if base.Number == 0 { // the disks come from release 0.1
 		base = base.WithVoters(v.roster.DisksOf(v.topology.Published.Newest()))
 	}
 	v.round++
@@ -163,12 +163,14 @@ func (v *Voting) endRound(now core.Now, out *core.Out) {
 			v.answerChange(&v.current, core.CodeOK, "", out)
 			return
 		}
+		// The disks of older releases have decided on older formats, which cannot encode all changes.
+		next.Format = max(next.Format, uint32(core.FormatOldest))
 		if v.areLost(next.Voters) {
 			next = next.WithVoters(v.disksLeft(&next))
 		}
 		value = markForced(next, &base, len(v.current.Lost) > 0 && !v.proposal.ByMajority())
 		if v.areLost(base.Voters) {
-			value = v.beginLine(value)
+			value = value.WithNewLine()
 		}
 	}
 	v.proposal.Propose(value)

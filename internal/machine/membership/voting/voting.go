@@ -134,10 +134,6 @@ func (v *Voting) HandleVote(now core.Now, e *core.Envelope, q *decision.Question
 	if out.Failed = v.Learn(now, e.From, &q.Base); out.Failed != nil {
 		return
 	}
-	if v.VotersLost() {
-		// A proposer of release 0.6 asks the new disks in place of the lost voters.
-		return
-	}
 	v.gossip.ReplyVoted(now, e, addr, &core.Voted{Answer: v.vote(now, q)}, out)
 }
 

@@ -58,7 +58,7 @@ func handshake(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, c
 	if !nodes.Include(id.Node(hello.Node)) {
 		return nil, 0, fmt.Errorf("the node says that it is %s, but its certificate names %s", hello.Node, nodes)
 	}
-	return l, max(hello.Format, core.FormatReleased), conn.SetDeadline(time.Now().Add(idleTimeout))
+	return l, hello.Format, conn.SetDeadline(time.Now().Add(idleTimeout))
 }
 
 // write sends a request.

@@ -13,9 +13,6 @@
 // Few bytes travel back on a connection, so TCP would acknowledge each message with a packet of its own. On Linux, the
 // receiver lets it acknowledge several at once.
 //
-// A node of the first release does not know frames and answers with HTTP. The transport
-// then uses another carrier.
-//
 // # Links between datacentres
 //
 // Such a link is long and may be billed by volume. TestTrafficOfPuts computes what a put needs on

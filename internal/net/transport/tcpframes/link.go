@@ -20,23 +20,23 @@ import (
 var errNoPong = fmt.Errorf("the peer was silent for %s", transport.Silence)
 
 // Carrier returns the carrier that sends frames. distanceTo says where the node at an address is; nil
-// means that all are in other zones. older is the carrier for nodes that do not
-// understand frames. If it is nil, they cannot be reached.
-func Carrier(distanceTo func(addr string) core.Distance, older *transport.Carrier) transport.Carrier {
+// means that all are in other zones.
+func Carrier(distanceTo func(addr string) core.Distance) transport.Carrier {
 	if distanceTo == nil {
 		distanceTo = func(string) core.Distance { return core.OtherZone }
 	}
 	packers := &sync.Pool{New: func() any { return newPacker() }}
 	return transport.Carrier{
-		PartBytes: transport.PartBytes, Fallback: older,
+		PartBytes: transport.PartBytes,
 		Handshake: func(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, core.Format, error) {
 			l := &link{conn: frame.NewConn(conn, maxFrame), packers: packers}
 			l.distance = func() core.Distance { return distanceTo(addr) }
-			if err := l.handshake(nodes); err != nil {
+			hello, err := l.handshake(nodes)
+			if err != nil {
 				return nil, 0, err
 			}
 			l.locate()
-			return l, l.format, nil
+			return l, hello.Format, nil
 		},
 	}
 }
@@ -45,10 +45,9 @@ func Carrier(distanceTo func(addr string) core.Distance, older *transport.Carrie
 // the pings.
 type link struct {
 	conn     *frame.Conn
-	format   core.Format // newest format that the peer reads
 	distance func() core.Distance
 	sameZone atomic.Bool // the peer is in this zone, where traffic costs less than its compression
-	remote   atomic.Bool // the peer is in another datacentre and reads compressed messages
+	remote   atomic.Bool // the peer is in another datacentre
 	packers  *sync.Pool  // of *packer
 
 	writing sync.Mutex // held during a write, until the whole frame is sent; guards the fields below
@@ -60,24 +59,22 @@ type link struct {
 var _ transport.Prompt = (*link)(nil)
 
 // handshake sends the preface and reads the peer's hello.
-func (l *link) handshake(nodes certs.Nodes) error {
+func (l *link) handshake(nodes certs.Nodes) (wire.Hello, error) {
 	if _, err := io.WriteString(l.conn, Preface); err != nil {
-		return err
+		return wire.Hello{}, err
 	}
 	begin, err := l.conn.Peek(len("HTTP"))
 	if err != nil {
-		return err
+		return wire.Hello{}, err
 	}
-	if string(begin) == "HTTP" {
-		return transport.ErrUnsupported
+	if string(begin) == "HTTP" { // release 0.1 takes the preface for a bad HTTP request
+		return wire.Hello{}, &transport.OlderReleaseError{}
 	}
 	b, err := l.conn.Next()
 	if err != nil {
-		return err
+		return wire.Hello{}, err
 	}
-	hello, err := wire.DecodeHello(b, nodes)
-	l.format = hello.Format
-	return err
+	return wire.DecodeHello(b, nodes)
 }
 
 // locate finds out whether to compress messages. The peer may come to another datacentre later, when an operator
@@ -85,7 +82,7 @@ func (l *link) handshake(nodes certs.Nodes) error {
 func (l *link) locate() {
 	d := l.distance()
 	l.sameZone.Store(d == core.SameZone)
-	l.remote.Store(l.format >= core.FormatCompression && d == core.OtherDatacentre)
+	l.remote.Store(d == core.OtherDatacentre)
 }
 
 // Receive returns the next answer to a part, and skips the answers to pings.
@@ -166,9 +163,6 @@ func (l *link) pack(message []byte, envelopes int) int {
 
 // packLocal is pack for a peer in this datacentre.
 func (l *link) packLocal(message []byte, envelopes int) int {
-	if l.format < core.FormatCompression {
-		return len(message)
-	}
 	if l.sameZone.Load() {
 		l.local.note(message) // the peer adds plain messages to its dictionary too
 		return len(message)

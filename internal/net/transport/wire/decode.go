@@ -297,7 +297,6 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 	out := &core.Forward{
 		Start:    in.Start,
 		BeginBy:  time.Duration(in.BeginBy),
-		Limit:    time.Duration(in.Limit),
 		Timeout:  time.Duration(in.Timeout),
 		Attempt:  in.Attempt,
 		Op:       op,

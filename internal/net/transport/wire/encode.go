@@ -235,7 +235,6 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 	out := &dynamov1.Forward{
 		Start:    m.Start,
 		BeginBy:  int64(m.BeginBy),
-		Limit:    int64(m.Limit),
 		Timeout:  uint64(m.Timeout),
 		Attempt:  m.Attempt,
 		Op:       dynamov1.Op(m.Op),

@@ -122,7 +122,6 @@ func genForward(t *rapid.T) *core.Forward {
 	m := &core.Forward{
 		Start:    rapid.Uint64().Draw(t, "receiver's start"),
 		BeginBy:  time.Duration(rapid.Int64().Draw(t, "begin by")),
-		Limit:    time.Duration(rapid.Int64().Draw(t, "limit")),
 		Timeout:  time.Duration(rapid.Int64Range(0, int64(id.MaxMessageAge)).Draw(t, "timeout")),
 		Attempt:  rapid.Uint32().Draw(t, "attempt"),
 		Fallback: rapid.Bool().Draw(t, "fallback"),
@@ -553,7 +552,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
 		&core.Forward{
-			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
+			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
 			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: core.RepeatNamed},
 		},

@@ -20,10 +20,6 @@ const (
 	// split into parts, so that it does not delay others.
 	MaxUnsplitBytes = 256 << 10
 
-	// MaxWholeBytes limits an envelope for a node that does not understand parts. With the
-	// header of its batch it fills a message of id.MaxMessageBytes.
-	MaxWholeBytes = id.MaxMessageBytes - headerBytes
-
 	// MaxEnvelopeBytes limits the Size of an envelope. It is enough for the largest sibling
 	// set, which merges create if the largest number of owners were separated and each
 	// accepted as much as clients may write. It has space for one more such set, for

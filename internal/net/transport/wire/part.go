@@ -53,7 +53,7 @@ func DecodeHello(b []byte, senders certs.Nodes) (Hello, error) {
 	if err := batch.UnmarshalVT(b); err != nil {
 		return Hello{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return Hello{Node: d.from, Format: max(core.Format(batch.Format), core.FormatReleased)}, nil
+	return Hello{Node: d.from, Format: core.Format(batch.Format)}, nil
 }
 
 // EncodePart encodes the message with p into memory from alloc.

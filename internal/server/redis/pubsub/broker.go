@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 )
 
 // Peers carries messages between the brokers of a cluster.
@@ -149,8 +148,8 @@ func (b *Broker) Admit(channel []byte) (receivers int, ok bool) {
 	return receivers, !b.outbox.isFull()
 }
 
-// Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. Data above PartBytes needs
-// core.FormatPublishedParts. It cannot fail, because it may follow a commit.
+// Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. It
+// cannot fail, because it may follow a commit.
 func (b *Broker) Publish(messages ...core.Publication) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -252,9 +251,6 @@ func (b *Broker) receive(ctx context.Context) {
 		case inOrder:
 		}
 		for _, one := range seen.assemble(e.From, m) {
-			if sentinel.IsChannel(string(one.Channel)) {
-				continue // a node of release 0.6 lets its clients publish there
-			}
 			b.mu.Lock()
 			b.deliver(one)
 			b.mu.Unlock()

@@ -20,7 +20,6 @@ const (
 	TooLarge
 	ClusterMode // only dynamo check-redis reports it
 	Limit
-	Upgrade
 	Inspection
 	reasons
 )
@@ -31,7 +30,7 @@ const UseGuarded = "use database 1 (SELECT 1, or redis://host:port/1), or let --
 // Info describes a reason to operators.
 type Info struct {
 	Name   string // for metrics and JSON
-	Helps  string // database, setting, upgrade or nothing
+	Helps  string // database, setting or nothing
 	Advice string // what is wrong, and what to do
 }
 
@@ -51,7 +50,6 @@ func (r Reason) Info() Info {
 		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or raise --max-value-bytes"},
 		ClusterMode:     {"cluster_mode", "nothing", "the client asks for the nodes of a Redis Cluster; turn its cluster mode off, unless it only tests for that mode"},
 		Limit:           {"limit", "nothing", "the command exceeds a limit of size, time or number of keys" + noHelp},
-		Upgrade:         {"upgrade", "upgrade", "a member may run a release that lacks this; upgrade all nodes"},
 		Inspection:      {nodestatus.InspectionReason, "nothing", "the command only inspects a server; use 'dynamo top' or 'dynamo keys --sizes'"},
 	}[r]
 }
