@@ -97,13 +97,6 @@ func TestClockIsUnknown(t *testing.T) {
 			t.Errorf("the clock is %v, and ahead by %v", s.Clock, s.ClockOffset)
 		}
 	}
-	t.Run("older peers", func(t *testing.T) {
-		w, nodes := growCluster(t, 3)
-		older := w.usePrograms()
-		older["n2"], older["n3"] = core.FormatDecisions, core.FormatReleased
-		upgrade(t, nodes)
-		check(t, w, nodes[0])
-	})
 	t.Run("slow network", func(t *testing.T) {
 		w, nodes := growCluster(t, 3)
 		w.network = func() (time.Duration, int) { return 600 * time.Millisecond, 1 }

@@ -42,8 +42,8 @@ type world struct {
 	clusters []uint64    // clusters in the order of their first appearance
 	faults   []string    // violated invariants
 	log      func(format string, args ...any)
-	messages bool // log all messages
-	noExpiry bool // no client puts a value with an expiry
+	messages bool                   // log all messages
+	retired  map[string]core.Format // addresses of releases before 0.9, to which the transport sends nothing
 	sending  func(e *core.Envelope)
 	serving  func(n *node, v *core.View) // called with each new view
 }
@@ -74,6 +74,7 @@ type node struct {
 	older     []id.Node     // peers that were logged because of their programs
 	ahead     time.Duration // error of the wall clock
 	sent      int
+	mayRefuse bool                // the process may stop because of the releases of the others
 	stalled   time.Duration       // the process is stalled until this time
 	watched   bool                // log status changes of this node's peers
 	onDisk    *core.ClusterStatus // status that a restart would have; nil: not computed yet
@@ -271,7 +272,7 @@ func (n *node) step(input func(core.Now, *core.Out)) {
 	}
 	var out core.Out
 	input(n.now(), &out)
-	if errors.Is(out.Failed, core.ErrOldDisk) || errors.Is(out.Failed, core.ErrReverted) || errors.Is(out.Failed, core.ErrRemoved) {
+	if n.mayRefuse && out.Failed != nil || errors.Is(out.Failed, core.ErrOldDisk) || errors.Is(out.Failed, core.ErrReverted) || errors.Is(out.Failed, core.ErrRemoved) {
 		n.world.log("%s stops: %v", n.cfg.Self, out.Failed)
 		n.failed = out.Failed
 		n.crash()
@@ -280,6 +281,7 @@ func (n *node) step(input func(core.Now, *core.Out)) {
 	if out.Failed != nil {
 		n.world.addFault("%s: %v", n.cfg.Self, out.Failed)
 	}
+	n.cfg.Fenced = n.cfg.Fenced || out.Fence
 	number := n.machine.EndBatch()
 	n.reached = append(n.reached, out.Reached...)
 	n.older = append(n.older, out.Older...)
@@ -355,6 +357,12 @@ func (n *node) send(e core.Envelope) {
 		w.log("%s → %s: %s", n.cfg.Self, cmp.Or(string(e.To), e.Addr), showMessage(&e))
 	}
 	if w.cut[[2]string{n.cfg.Addr, e.Addr}] {
+		return
+	}
+	if format, ok := w.retired[e.Addr]; ok {
+		n.in(time.Millisecond, func() {
+			n.step(func(now core.Now, out *core.Out) { n.machine.OlderRelease(now, e.Addr, format, out) })
+		})
 		return
 	}
 	remaining := e.Deadline - n.now().Mono
@@ -446,9 +454,6 @@ func (n *node) report(shard int) {
 		t.synced[n.cfg.Self][name] = true
 	}
 	r := n.shards[shard]
-	if r.NeedsFormat = core.FormatExpiry; n.world.noExpiry {
-		r.NeedsFormat = 0
-	}
 	n.step(func(now core.Now, out *core.Out) { n.machine.Shard(now, r, out) })
 }
 

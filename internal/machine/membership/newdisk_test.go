@@ -173,22 +173,6 @@ func TestForcedRemovalWithoutVoters(t *testing.T) {
 	}
 }
 
-// TestNewDiskDoesNotVoteForOlderProposer asks the new disk for its vote, as a spare node of release 0.6 does.
-func TestNewDiskDoesNotVoteForOlderProposer(t *testing.T) {
-	c := newMisled(t)
-	st := c.n1.machine.Status()
-	c.sending = func(e *core.Envelope) {
-		if _, voted := e.Msg.(*core.Voted); voted {
-			t.Error("the new disk votes")
-		}
-	}
-	question := decision.Question{Ballot: decision.Ballot{Round: 100}, Base: st.Decisions.WithNewDisk(st.Member("n1").Disk())}
-	c.n1.deliver(&core.Envelope{
-		From: "spare", To: "n1", Instance: c.spare.cfg.Instance, Cluster: st.Cluster, Deadline: core.Never, Msg: &core.Vote{Question: question},
-	})
-	c.run(time.Second)
-}
-
 // growingFromTwo returns a cluster of two, and the layouts of its growth to three. n3 does not run.
 func growingFromTwo(t *testing.T) (*world, []*node, []*ring.Layout) {
 	t.Helper()

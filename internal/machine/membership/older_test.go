@@ -18,41 +18,32 @@ import (
 // programs has the newest formats that the programs of some nodes read. All others run the present one.
 type programs map[id.Node]core.Format
 
-// usePrograms makes the messages from and to nodes with older programs like those of these programs. They do
-// not have a clock, do not read decisions about formats, and pass on the records of others only in part.
+// usePrograms makes the messages of some nodes announce older formats, although their machines are unchanged.
 func (w *world) usePrograms() programs {
 	older := programs{}
 	w.sending = func(e *core.Envelope) {
-		s := stateOf(e)
 		if f, ok := older[e.From]; ok {
-			s.Format, s.Wall, s.Members = f, 0, slices.Clone(s.Members)
-			for i := range s.Members {
-				if m := &s.Members[i]; m.ID != e.From {
-					m.Delivered, m.Stopped = false, false
-				}
-			}
-		}
-		if f, ok := older[e.To]; ok {
-			if to := w.byAddr(e.Addr); to != nil && to.machine.Status().Decisions.Format == 0 {
-				s.Format = f // otherwise the node would decide on a newer one
-			}
-			if s.Decisions.Format != 0 {
-				s.Decisions = decision.State{}
-			}
+			stateOf(e).Format = f
 		}
 	}
 	return older
 }
 
-// upgrade restarts nodes with the disks of an earlier release, which has not decided on a format.
+// upgrade restarts nodes with the disks of the previous release.
 func upgrade(t *testing.T, nodes []*node) {
+	t.Helper()
+	stopWithFormat(t, nodes, core.FormatOldest)
+	for _, n := range nodes {
+		n.restart(t)
+	}
+}
+
+// stopWithFormat stops nodes, and gives their disks a decision on a format.
+func stopWithFormat(t *testing.T, nodes []*node, f core.Format) {
 	t.Helper()
 	for _, n := range nodes {
 		n.crash()
-		n.decide(t, func(s *decision.State) { s.Format = 0 })
-	}
-	for _, n := range nodes {
-		n.restart(t)
+		n.decide(t, func(s *decision.State) { s.Format = uint32(f) })
 	}
 }
 
@@ -69,122 +60,33 @@ func (n *node) decide(t *testing.T, change func(*decision.State)) {
 	n.store.crash()
 }
 
-// Only a node that has said so runs an older release. One that is lost has said nothing since the
-// start of the node that is asked, and can still be removed.
-func TestLostNodeIsNotOlder(t *testing.T) {
-	w, nodes := growCluster(t, 3)
-	older := w.usePrograms()
-	remove := func() core.Reply {
-		n := nodes[0]
-		n.replies = nil
-		n.request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n3"}})
-		w.run(10 * time.Second)
-		if len(n.replies) != 1 {
-			t.Fatalf("%d replies", len(n.replies))
-		}
-		return n.replies[0]
-	}
-
-	older["n2"] = core.FormatReleased
-	upgrade(t, nodes)
-	w.run(time.Minute)
-	nodes[2].crash()
-	w.run(time.Minute)
-	if r := remove(); r.Result.Code != core.CodeRefused || r.Detail != "n2 runs an older release, which does not support this operation; upgrade all nodes first" {
-		t.Errorf("with an older node: %v: %s", r.Result.Code, r.Detail)
-	}
-
-	delete(older, "n2")
-	nodes[1].restart(t)
-	w.run(time.Minute)
-	nodes[0].restart(t)
-	w.run(time.Minute)
-	if r := remove(); r.Result.Code != core.CodeOK {
-		t.Errorf("after a restart: %v: %s", r.Result.Code, r.Detail)
-	}
-}
-
-// The nodes of an earlier release agree on the format of a request when all of them are upgraded.
-func TestUpgradedNodesAgree(t *testing.T) {
-	for size := 1; size <= 3; size++ {
-		w, nodes := growCluster(t, size)
-		upgrade(t, nodes)
-		w.run(5 * time.Second)
-		for _, n := range nodes {
-			if n.view.Agreed != core.FormatExpiry {
-				t.Errorf("%d nodes: %s has the format %d", size, n.cfg.Self, n.view.Agreed)
-			}
-		}
-		nodes[0].crash()
-		for _, n := range nodes[1:] {
-			n.crash()
-		}
-		nodes[0].restart(t)
-		w.run(time.Second)
-		if v := nodes[0].view; v.Agreed != core.FormatExpiry || v.Format < v.Agreed {
-			t.Errorf("%d nodes: after a restart alone the formats are %d and %d", size, v.Agreed, v.Format)
-		}
-	}
-}
-
 // A node can get a record from an older program, which has left out what it does not know. The member itself
 // says the rest later, although its record has not changed.
 func TestOlderProgramPassesRecordsOn(t *testing.T) {
 	w, nodes := growCluster(t, 3)
-	older := w.usePrograms()
+	w.sending = func(e *core.Envelope) {
+		if s := stateOf(e); e.From == "n3" {
+			s.Members = slices.Clone(s.Members)
+			for i := range s.Members {
+				s.Members[i].Delivered = s.Members[i].Delivered && s.Members[i].ID == "n3"
+			}
+		}
+	}
 	knowsDelivered := func() bool {
 		return slices.ContainsFunc(nodes[1].machine.Status().Members, func(m core.MemberStatus) bool { return m.ID == "n1" && m.Delivered })
 	}
-	older["n3"] = core.FormatReleased
 	w.setCut("n1:1", "n2:1", true)
 	upgrade(t, nodes)
 	w.run(20 * time.Second)
 	if knowsDelivered() {
 		t.Error("n2 knows of n1 what n3 cannot tell")
 	}
-	delete(older, "n3")
+	w.sending = func(*core.Envelope) {}
 	nodes[2].restart(t)
 	w.setCut("n1:1", "n2:1", false)
 	w.run(20 * time.Second)
 	if !knowsDelivered() {
 		t.Error("n2 still has the record that an older program has passed on")
-	}
-}
-
-// In the trial period, only a request that needs a format makes the nodes agree on it.
-func TestNodesAgreeWithTheFirstRequest(t *testing.T) {
-	w, nodes := growCluster(t, 3)
-	w.noExpiry = true
-	upgrade(t, nodes)
-	w.run(time.Minute)
-	if f := nodes[0].view.Agreed; f != 0 {
-		t.Fatalf("the nodes have agreed on the format %d", f)
-	}
-	w.noExpiry = false
-	nodes[2].report(0)
-	w.run(100 * time.Millisecond)
-	if f := nodes[2].view.Agreed; f != core.FormatExpiry {
-		t.Errorf("a request waits for the format, and %d is agreed", f)
-	}
-}
-
-// After an upgrade, the first request that needs to know the formats of the members makes the node ask for them. With many
-// members it would otherwise wait for a round of gossip.
-func TestRequestAsksForFormats(t *testing.T) {
-	long.Only(t)
-	w, nodes := growCluster(t, 40)
-	w.noExpiry = true
-	upgrade(t, nodes)
-	w.run(500 * time.Millisecond)
-	n := nodes[39]
-	if v := n.view; v.Format != core.FormatReleased || v.Possible != core.FormatNewest {
-		t.Fatalf("the node knows the format %d of all members, and %d is possible", v.Format, v.Possible)
-	}
-	w.noExpiry = false
-	n.report(0)
-	w.run(100 * time.Millisecond)
-	if f := n.view.Agreed; f != core.FormatExpiry {
-		t.Errorf("a request waits for the format, and %d is agreed", f)
 	}
 }
 
@@ -198,7 +100,7 @@ func expectAgreed(t *testing.T, when string, nodes []*node, want core.Format) {
 	}
 }
 
-// No node of a new cluster ever serves without the newest format, so no request needs other members to agree on it.
+// No node of a new cluster ever serves without the newest format.
 func TestNewClusterHasNewestFormat(t *testing.T) {
 	for _, test := range []struct {
 		name         string
@@ -206,7 +108,6 @@ func TestNewClusterHasNewestFormat(t *testing.T) {
 	}{{"one node", 1, 0}, {"nodes that join", 4, 0}, {"equal nodes", 3, 3}} {
 		t.Run(test.name, func(t *testing.T) {
 			w := newWorld(1)
-			w.noExpiry = true
 			w.serving = func(n *node, v *core.View) {
 				if v.Agreed != core.FormatNewest {
 					t.Errorf("%s serves with the format %d", n.cfg.Self, v.Agreed)
@@ -235,22 +136,21 @@ func (w *world) expectTrial(t *testing.T, before core.Format) {
 	expectAgreed(t, "after the trial period", w.nodes, core.FormatNewest)
 }
 
-// Without any request, the members agree when the last of them has run the new program for the trial period.
+// The members agree when the last of them has run the new program for the trial period.
 func TestNodesAgreeAfterTrialPeriod(t *testing.T) {
 	for _, size := range long.Or([]int{1, 2, 3, 12}, []int{1, 2, 3}) {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			w, nodes := growCluster(t, size)
-			w.noExpiry = true
-			older, last := w.usePrograms(), nodes[size-1]
+			last := nodes[size-1]
 			if size > 1 {
-				older[last.cfg.Self] = core.FormatDecisions
+				last.cfg.Format = core.FormatOldest
 				upgrade(t, nodes)
 				w.run(trialPeriod + time.Minute)
-				expectAgreed(t, "with an older member", nodes, 0)
-				clear(older)
+				expectAgreed(t, "with an older member", nodes, core.FormatOldest)
+				last.cfg.Format = 0
 			}
 			upgrade(t, []*node{last})
-			w.expectTrial(t, 0)
+			w.expectTrial(t, core.FormatOldest)
 		})
 	}
 }
@@ -258,22 +158,20 @@ func TestNodesAgreeAfterTrialPeriod(t *testing.T) {
 // A node that fails with the new program and restarts gives operators the whole time again.
 func TestRestartRenewsTrialPeriod(t *testing.T) {
 	w, nodes := growCluster(t, 3)
-	w.noExpiry = true
 	upgrade(t, nodes)
 	w.run(trialPeriod - time.Minute)
 	nodes[1].restart(t)
-	w.expectTrial(t, 0)
+	w.expectTrial(t, core.FormatOldest)
 }
 
 // The end of the trial period waits for a cut to heal, and no longer.
 func TestNodesAgreeAfterCut(t *testing.T) {
 	w, nodes := growCluster(t, 3)
-	w.noExpiry = true
 	upgrade(t, nodes)
 	w.run(time.Minute)
 	cutBetween(w, nodes[:1], nodes[1:], true)
 	w.run(trialPeriod)
-	expectAgreed(t, "in the cut", nodes, 0)
+	expectAgreed(t, "in the cut", nodes, core.FormatOldest)
 	cutBetween(w, nodes[:1], nodes[1:], false)
 	w.run(10 * time.Second)
 	expectAgreed(t, "after the cut", nodes, core.FormatNewest)
@@ -285,21 +183,16 @@ func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
 	for _, lost := range []string{"eu", "us"} {
 		t.Run(lost+" is lost", func(t *testing.T) {
 			w, eu, us := stretch(t)
-			w.noExpiry = true
 			upgrade(t, w.nodes)
 			w.run(5 * time.Second)
 			eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
 			w.run(20 * time.Second)
-			w.sending = func(e *core.Envelope) {
-				if e.From == "n6" {
-					stateOf(e).Format = core.FormatDatacentres
-				}
-			}
+			us[2].cfg.Format = core.FormatOldest
 			us[2].restart(t)
 			w.run(trialPeriod - time.Minute)
-			w.sending = func(*core.Envelope) {}
+			us[2].cfg.Format = 0
 			us[2].restart(t)
-			w.expectTrial(t, core.FormatDatacentres)
+			w.expectTrial(t, core.FormatOldest)
 
 			gone, left := eu, us
 			if lost == "us" {
@@ -313,7 +206,7 @@ func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
 
 // A member that returns with an older program counts as dead, and is back when it runs the present one.
 func TestOlderProgramIsRefused(t *testing.T) {
-	for _, format := range []core.Format{core.FormatReleased, core.FormatParts, core.FormatDecisions} {
+	for _, format := range []core.Format{0, core.FormatOldest - 1, core.FormatOldest} {
 		t.Run(fmt.Sprint(format), func(t *testing.T) {
 			w, nodes := growCluster(t, 3)
 			older := w.usePrograms()
@@ -352,16 +245,15 @@ func TestOlderProgramIsRefused(t *testing.T) {
 // A member that has returned with an older program while the others agreed is refused too, and can be removed.
 func TestOlderProgramDuringTheDecision(t *testing.T) {
 	w, nodes := growCluster(t, 4)
-	older := w.usePrograms()
-	older["n4"] = core.FormatReleased
+	nodes[3].cfg.Format = core.FormatOldest
 	upgrade(t, nodes)
 	w.run(5 * time.Second)
-	if f := nodes[0].view.Agreed; f != 0 {
+	if f := nodes[0].view.Agreed; f != core.FormatOldest {
 		t.Fatalf("the nodes have agreed on the format %d without n4", f)
 	}
 	e := nodes[0].gossip(nodes[1].machine.Status().Members[1].Member, core.LayoutState{})
 	s := nodes[0].machine.Status().Decisions
-	s.Number, s.Format = s.Number+1, uint32(core.FormatExpiry)
+	s.Number, s.Format = s.Number+1, uint32(core.FormatNewest)
 	stateOf(e).Decisions = s
 	nodes[0].deliver(e)
 	w.run(time.Second)
@@ -377,7 +269,7 @@ func TestOlderProgramDuringTheDecision(t *testing.T) {
 
 func TestOlderJoinerIsRefused(t *testing.T) {
 	w, _ := growCluster(t, 2)
-	w.usePrograms()["n3"] = core.FormatDecisions
+	w.usePrograms()["n3"] = core.FormatOldest
 	cfg := config("n3")
 	cfg.Seeds = addresses([]string{"n1"})
 	joiner := w.add(cfg)
@@ -425,38 +317,34 @@ func TestTooOldNodeStops(t *testing.T) {
 	}
 }
 
-// agreeWithoutDead plays the scenario agree-without-dead: n3 has an older program and is down, while the others
-// are upgraded. They must not agree on a format that n3 cannot read when it returns.
-func agreeWithoutDead(t *testing.T) string {
+// agreeWithOlder plays the scenario agree-with-older: n3 keeps the previous release, while the others are upgraded. They must not
+// agree on a format that n3 cannot read.
+func agreeWithOlder(t *testing.T) string {
 	t.Helper()
 	w, nodes := growCluster(t, 3)
-	nodes[2].crash()
-	upgrade(t, nodes[:2])
-	for range 30 {
-		w.run(time.Second)
-		for _, n := range nodes[:2] {
-			if n.view != nil && n.view.Agreed >= core.FormatExpiry {
-				return fmt.Sprintf("%s writes values that end, and n3 cannot read them when it returns", n.cfg.Self)
-			}
-		}
+	nodes[2].cfg.Format = core.FormatOldest
+	upgrade(t, nodes)
+	w.run(trialPeriod + time.Minute)
+	if nodes[0].view.Agreed > core.FormatOldest {
+		return "n1 uses the newest format, which n3 cannot read"
 	}
 	return ""
 }
 
-// olderReturns plays the scenario older-returns: all members read values that expire. n3 was down, and returns with
+// olderReturns plays the scenario older-returns: all members read the newest format. n3 was down, and returns with
 // an older program.
 func olderReturns(t *testing.T) string {
 	t.Helper()
 	w, nodes := growCluster(t, 3)
 	nodes[2].crash()
 	w.run(15 * time.Second)
-	w.usePrograms()["n3"] = core.FormatDecisions
+	w.usePrograms()["n3"] = core.FormatOldest
 	nodes[2].restart(t)
 	for range 50 {
 		w.run(100 * time.Millisecond)
 		for _, n := range nodes[:2] {
 			if p, _ := n.view.Peer("n3"); p.Status == core.Alive && p.Addr != "" {
-				return fmt.Sprintf("%s sends values that end to n3, which cannot read them", n.cfg.Self)
+				return fmt.Sprintf("%s sends messages to n3, which cannot read them", n.cfg.Self)
 			}
 		}
 	}
@@ -468,12 +356,11 @@ func olderReturns(t *testing.T) string {
 func goingBack(t *testing.T) string {
 	t.Helper()
 	w, nodes := growCluster(t, 3)
-	w.noExpiry = true
 	upgrade(t, nodes)
 	w.run(trialPeriod - time.Minute)
 	nodes[2].crash()
 	w.run(5 * time.Minute)
-	w.usePrograms()["n3"] = core.FormatDecisions
+	w.usePrograms()["n3"] = core.FormatOldest
 	nodes[2].restart(t)
 	w.run(time.Minute)
 	if s := nodes[0].machine.Status(); s.Member("n3").Older {
@@ -487,25 +374,10 @@ func TestFormatScenarios(t *testing.T) { coretest.RunScenarios(t, formatScenario
 
 func formatScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "agree-without-dead", Bug: "agree-without-dead", Run: agreeWithoutDead},
+		{Name: "agree-with-older", Bug: "agree-with-older", Run: agreeWithOlder},
+		{Name: "replace-beside-0.8", Bug: "skip-release-check", Run: replaceBesideRetired},
+		{Name: "take-over-unfenced", Bug: "no-fence", Run: takeOverUnfenced},
 		{Name: "going-back", Bug: "agree-while-down", Run: goingBack},
 		{Name: "older-returns", Bug: "serve-older", Run: olderReturns},
 	}
-}
-
-// Only one datacentre has decided on a format, for a request. The other one has stored data in this format, and must keep it.
-func TestFormatOfARemovedDatacentreStays(t *testing.T) {
-	w, eu, us := stretch(t)
-	w.noExpiry = true
-	upgrade(t, w.nodes)
-	w.run(5 * time.Second)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
-	w.run(20 * time.Second)
-	report := us[0].shards[0]
-	report.NeedsFormat = core.FormatChangeTTL
-	us[0].step(func(now core.Now, out *core.Out) { us[0].machine.Shard(now, report, out) })
-	w.run(20 * time.Second)
-	expectAgreed(t, "after the request", w.nodes, core.FormatChangeTTL)
-	eu[0].loses(t, "us", us...)
-	expectAgreed(t, "without the other datacentre", eu, core.FormatChangeTTL)
 }

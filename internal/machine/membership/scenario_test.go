@@ -41,7 +41,6 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		p := &player{world: newWorld(1), t: t, copies: make(map[string]map[string][]byte), duplicates: make(map[string]*node)}
-		p.noExpiry = true
 		p.log = func(format string, args ...any) {
 			line := fmt.Sprintf("%6.3f  ", p.now.Seconds()) + fmt.Sprintf(format, args...)
 			p.output.WriteString(strings.TrimRight(line, " ") + "\n")

@@ -3,36 +3,7 @@ package membership_test
 import (
 	"testing"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
-
-// The shards may send only what every member reads, by its own statement. A node of an
-// older version does not send its format, and statements of others do not count.
-func TestViewHasFormatOfOldestMember(t *testing.T) {
-	w, nodes := growCluster(t, 3)
-	n := nodes[0]
-	expect := func(when string, want, agreed core.Format) {
-		t.Helper()
-		w.run(5 * time.Second)
-		if n.view.Format != want || n.view.Possible != want || n.view.Agreed != agreed {
-			t.Errorf("%s the format is %d, %d is possible, and %d is agreed; want %d, %[4]d and %d", when, n.view.Format, n.view.Possible, n.view.Agreed, want, agreed)
-		}
-	}
-	expect("with new members only", core.FormatNewest, core.FormatNewest)
-
-	older := w.usePrograms()
-	older["n3"] = 0
-	upgrade(t, nodes)
-	expect("with a member of an older version", core.FormatReleased, 0)
-
-	nodes[2].crash()
-	expect("while this member is down", core.FormatReleased, 0)
-
-	delete(older, "n3")
-	nodes[2].restart(t)
-	expect("after its upgrade", core.FormatNewest, core.FormatExpiry)
-}
 
 // Only members that answer are reachable. Heartbeats do not count, because they may
 // arrive through other members.

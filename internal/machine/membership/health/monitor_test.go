@@ -35,7 +35,7 @@ func TestRevisionCountsWhatShardsSee(t *testing.T) {
 			h.Advance(core.Now{Mono: time.Minute}, new(core.Out))
 		}, true},
 		"format":       {func(h *health.Monitor, p *health.Peer, now core.Now) { h.ReadsFormat(now, p, core.FormatNewest) }, true},
-		"older format": {func(h *health.Monitor, p *health.Peer, now core.Now) { h.Refuse(now, p, core.FormatReleased) }, true},
+		"older format": {func(h *health.Monitor, p *health.Peer, now core.Now) { h.Refuse(now, p, core.FormatOldest) }, true},
 		"clock":        {func(h *health.Monitor, p *health.Peer, now core.Now) { h.RoundTrip(now, p, time.Millisecond, 1) }, true},
 		"removal":      {func(h *health.Monitor, p *health.Peer, _ core.Now) { h.Remove(p) }, true},
 	} {

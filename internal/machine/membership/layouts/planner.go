@@ -130,11 +130,10 @@ func (pl *Planner) propose(next *ring.Layout) {
 }
 
 // begin makes a plan live beside the current layout if the voters allow it, and reports whether it
-// did. A cluster without decisions has nodes of older releases, which cannot vote.
+// did.
 func (pl *Planner) begin(next *ring.Layout) bool {
 	t := pl.topology
-	allowed := t.Decisions.AllowsPlan(next.Name()) || t.Decisions.Number == 0
-	if !allowed {
+	if !t.Decisions.AllowsPlan(next.Name()) {
 		// This node may be cut off while the others finish another change. If its own plan won afterwards, reads would go
 		// back to the earlier owners, and miss the writes since.
 		return false
@@ -295,7 +294,7 @@ func (pl *Planner) ownState(adopted core.Stamp) core.State {
 	case !adopted.IsZero() && pl.topology.Published.Reading().Has(pl.roster.Self.ID):
 		return core.Active
 	case pl.cfg.Spare && !pl.topology.Published.Newest().Has(pl.roster.Self.ID):
-		return core.Leaving // as nodes of older releases call a member that wants no partitions
+		return core.Leaving // this state also stands for a member that wants no partitions
 	}
 	return core.Joining
 }

@@ -36,6 +36,7 @@ func TestDrainIsRefused(t *testing.T) {
 // A barrier counts only for its own drain, and only while the cluster can be without the datacentre.
 func TestDrainNeedsItsOwnBarrier(t *testing.T) {
 	st := guarded(t, "aaa", "aaa")
+	st.Decisions.Format = uint32(core.FormatOldest)
 	decide := func(kind core.ChangeKind) {
 		next, _, refusal := operator.Apply(st, 0, &core.Change{Kind: kind, Datacentre: "eu"}, st.Decisions)
 		next.Number++

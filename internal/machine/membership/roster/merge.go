@@ -67,7 +67,7 @@ func (r *Roster) mergePeer(now core.Now, rec core.Member, own bool) {
 }
 
 // completes reports whether two records are of the same change, and differ. Then the known one came through a
-// node of an older release, which passes on only the fields that it knows.
+// node of the previous release, which passes on only the fields that it knows.
 func completes(rec, known core.Member) bool {
 	rec.Heartbeat = known.Heartbeat
 	return rec.Start == known.Start && rec.Incarnation == known.Incarnation && rec.Changed == known.Changed && rec != known

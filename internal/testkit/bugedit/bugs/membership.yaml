@@ -278,12 +278,24 @@
       after: next.Tied =
       code: if next.Tied { next.State = core.ClockRight }
 
-- name: agree-without-dead
-  mistake: Members that are dead do not count when the members agree on a format.
+- name: agree-with-older
+  mistake: The members agree on a format although one of them has not said that it reads it.
   edits:
-    - in: machine/membership/health.Monitor.formatIf
-      before: if p.Format == 0
-      code: if p.Status == core.Dead { continue }
+    - in: machine/membership/health.Monitor.AllRead
+      start: return h.OwnFormat() >= f
+
+- name: skip-release-check
+  mistake: A node takes over the disk of an older release without asking which releases the members run.
+  edits:
+    - in: machine/membership.Machine.Begin
+      condition: m.needsFence()
+      code: 'false'
+
+- name: no-fence
+  mistake: Older releases can open a disk that this release has taken over.
+  edits:
+    - in: machine/membership.Machine.fenceIfNeeded
+      start: return
 
 - name: agree-while-down
   mistake: The trial period of an upgrade ends although a member is down.
