@@ -192,7 +192,6 @@ func TestFailures(t *testing.T) {
 		{dynamov1.Reason_REASON_STORAGE_FULL, unknown, client.ErrStorageFull, client.Unknown},
 		{dynamov1.Reason_REASON_QUORUM, notWritten, client.ErrQuorum, client.NotWritten},
 		{dynamov1.Reason_REASON_QUORUM, unknown, client.ErrQuorum, client.Unknown},
-		{dynamov1.Reason_REASON_TIMEOUT, unknown, client.ErrTimeout, client.Unknown},
 	} {
 		t.Run(c.reason.String()+" "+c.outcome.String(), func(t *testing.T) {
 			answer := fails(c.reason, c.outcome)
@@ -207,12 +206,22 @@ func TestFailures(t *testing.T) {
 				t.Errorf("the quorum is %v, want %v", met, want)
 			}
 			q, ok := errors.AsType[*client.QuorumError](err)
-			if counts := errors.Is(err, client.ErrQuorum) || errors.Is(err, client.ErrTimeout); ok != counts {
+			if counts := errors.Is(err, client.ErrQuorum); ok != counts {
 				t.Errorf("a quorum error: %v", q)
 			} else if counts && (q.Acknowledged != 1 || q.Required != 2 || q.Outcome != c.want) {
 				t.Errorf("a quorum error: %v", q)
 			}
 		})
+	}
+}
+
+// An increment shows a node's timeout at once. The client would send a put again until its own time is over.
+func TestTimeoutOfANodeHasItsQuorum(t *testing.T) {
+	_, c := startFakes(t, patient(), fails(dynamov1.Reason_REASON_TIMEOUT, unknown))
+	_, err := c.Counter(key).Add(t.Context(), 1)
+	q, ok := errors.AsType[*client.QuorumError](err)
+	if !ok || !errors.Is(err, client.ErrTimeout) || q.Acknowledged != 1 || q.Required != 2 || q.Outcome != client.Unknown {
+		t.Errorf("%v, with the quorum error %v", err, q)
 	}
 }
 

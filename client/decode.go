@@ -88,12 +88,12 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 }
 
 func (r *request) decodeGot(m *dynamov1.GetReply) (out calls.Result, err error) {
+	if r.Latest && len(m.Values) > 1 { // the caller would take any sibling for the newest
+		return out, calls.NotExecuted(&r.Request, ErrUnsupported, "the node's release ignores Latest; upgrade all nodes")
+	}
 	out.Quorum = calls.ReportQuorum(&r.Request, m.Replicas, m.Fallbacks, m.Required)
 	if out.Values, err = versionsOf(m.Values); err != nil {
 		return out, err
-	}
-	if r.Latest && len(out.Values) > 1 { // the node has an older release
-		out.Values = onlyNewest(out.Values)
 	}
 	if len(m.Context) == 0 { // the key was never written
 		out.Context = calls.WrapContext(version.NewContext(r.key, version.Clock{}))
@@ -128,7 +128,7 @@ func (r *request) decodeKeys(m *dynamov1.KeysReply) (out calls.Result, err error
 	return out, nil
 }
 
-// sessionContext returns the context of a counter, set or map if a session wants it. Older nodes send none.
+// sessionContext returns the context of a counter, set or map if a session wants it.
 func (r *request) sessionContext(encoded []byte) *Context {
 	if r.Remember == nil {
 		return nil
@@ -169,17 +169,6 @@ func versionsOf(values []*dynamov1.Value) (out []Version, err error) {
 		calls.SetVersion(&out[i], data, clock, v.GetTimestamp(), v.GetExpires())
 	}
 	return out, nil
-}
-
-// onlyNewest returns the sibling that a node returns for [Latest]: of those with the latest timestamp, the last one.
-func onlyNewest(values []Version) []Version {
-	newest := 0
-	for i := range values {
-		if !values[i].Timestamp.Before(values[newest].Timestamp) {
-			newest = i
-		}
-	}
-	return values[newest : newest+1]
 }
 
 func fieldsOf(in []*dynamov1.Field) []types.Field {

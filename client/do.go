@@ -6,13 +6,11 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -72,7 +70,7 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 // awaitLatest waits while the node that was asked last may still begin a write for which another one has answered.
 // Otherwise it could replace what the caller writes next.
 func (c *Client) awaitLatest(ctx context.Context, r *request) {
-	if r.latest == nil || !r.Op.IsWrite() || r.Hedged || !r.latest.node.timed.Load() {
+	if r.latest == nil || !r.Op.IsWrite() || r.Hedged {
 		return
 	}
 	r.timer.Reset(time.Until(r.latest.beginBy))
@@ -214,9 +212,6 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 		c.budgetFor(r).earn(r)
 		return true, nil
 	}
-	if strings.HasPrefix(f.Message, unknownOperation) {
-		f = unsupported(r.Op, f)
-	}
 	r.failureID, r.breakerOpen = f.RequestId, len(f.OpenBreakers) > 0
 	r.possiblyExecuted = r.possiblyExecuted || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	r.stale = r.stale || f.Reason == dynamov1.Reason_REASON_STALE
@@ -288,7 +283,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 
 // mayBeginLater reports whether an attempt at a write had a limited time to begin, and has ended before its timeout.
 func (r *request) mayBeginLater(a *attempt) bool {
-	return r.Op.IsWrite() && a.node.timed.Load() && time.Since(a.sent) < a.timeout
+	return r.Op.IsWrite() && time.Since(a.sent) < a.timeout
 }
 
 // backsOff reports whether the request continues with its open attempts, or else after a pause.
@@ -298,21 +293,6 @@ func (r *request) backsOff() bool {
 	}
 	r.pause(overloadBackoff())
 	return r.next.Before(r.deadline)
-}
-
-// unknownOperation is how the message begins with which nodes of older releases refuse an operation that
-// they do not know. They have no reason for it.
-const unknownOperation = "the request has no "
-
-// unsupported returns the failure that a node of this release would report in place of f.
-func unsupported(o core.Op, f *dynamov1.Failure) *dynamov1.Failure {
-	out := &dynamov1.Failure{
-		Reason: dynamov1.Reason_REASON_UNSUPPORTED, Message: contract.CodeUnsupported.Info().Message, RequestId: f.RequestId,
-	}
-	if o.IsWrite() {
-		out.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
-	}
-	return out
 }
 
 func earlier(a, b time.Time) time.Time {

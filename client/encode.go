@@ -152,7 +152,7 @@ func (r *request) setPage(m *dynamov1.Request) {
 	}
 }
 
-// asRow turns the operation of a message into that for a row. A node of an older release refuses it.
+// asRow turns the operation of a message into that for a row.
 func asRow(m *dynamov1.Request, collection string) {
 	row := &dynamov1.RowRequest{Collection: []byte(collection)}
 	switch op := m.Op.(type) {

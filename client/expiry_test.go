@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 )
 
@@ -59,31 +58,6 @@ func TestRefusedExpiries(t *testing.T) {
 	}
 	if n := len(fakes[0].requests()); n > 0 {
 		t.Errorf("%d requests were sent", n)
-	}
-}
-
-// TestOlderNodes checks the error if a node does not know an operation. Its answer is that of the
-// first release.
-func TestOlderNodes(t *testing.T) {
-	_, c := startFakes(t, patient(), func(r *dynamov1.Request) *dynamov1.Reply {
-		if r.GetPut() != nil {
-			return succeeds(r)
-		}
-		return &dynamov1.Reply{Result: &dynamov1.Reply_Failure{Failure: &dynamov1.Failure{
-			Reason: dynamov1.Reason_REASON_INVALID_REQUEST, Message: "the request has no operation that is known; get, put and delete are", RequestId: "r7",
-		}}}
-	})
-	_, err := c.Put(t.Context(), key, nil, nil, client.WithTTL(time.Hour))
-	if e, ok := errors.AsType[*client.Error](err); !ok || !errors.Is(err, client.ErrUnsupported) || e.Outcome != client.NotWritten || e.RequestID != "r7" {
-		t.Errorf("a put of a value that ends: %v", err)
-	}
-	for _, err := range c.Keys(t.Context(), "") {
-		if e, ok := errors.AsType[*client.Error](err); !ok || !errors.Is(err, client.ErrUnsupported) || e.Outcome != "" {
-			t.Errorf("a list: %v", err)
-		}
-	}
-	if _, err := c.Put(t.Context(), key, nil, nil, client.Overwrite()); err != nil {
-		t.Errorf("an ordinary put: %v", err)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -22,6 +22,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
+// fakeClock is the time of the fake nodes, which stands still.
+const fakeClock = time.Hour
+
 // fakeNode answers requests with a function and records them.
 type fakeNode struct {
 	dynamov1.UnimplementedKVServer
@@ -29,10 +32,9 @@ type fakeNode struct {
 	topology *dynamov1.TopologyReply
 	// answer returns the reply. If it returns nil, the node stays silent. A reply without a
 	// result closes the connection.
-	answer func(*dynamov1.Request) *dynamov1.Reply
-	noise  []uint64     // IDs of unexpected replies that are sent with each reply
-	older  bool         // it does not understand frames
-	clock  atomic.Int64 // that it sends to clients
+	answer   func(*dynamov1.Request) *dynamov1.Reply
+	noise    []uint64 // IDs of unexpected replies that are sent with each reply
+	onlyGRPC bool     // it does not understand frames, like a proxy
 
 	mu    sync.Mutex
 	ended int                 // number of connections with frames that have ended
@@ -73,7 +75,7 @@ func (f *fakeNode) frames(conn net.Conn) {
 	if _, err := io.ReadFull(conn, make([]byte, len(frame.ClientPreface))); err != nil {
 		return
 	}
-	if err := send(&dynamov1.TopologyReply{Cluster: f.topology.Cluster, Datacentre: f.topology.Datacentre, Clock: f.clock.Load()}); err != nil {
+	if err := send(&dynamov1.TopologyReply{Cluster: f.topology.Cluster, Datacentre: f.topology.Datacentre, Clock: int64(fakeClock)}); err != nil {
 		return
 	}
 	f.mu.Lock()
@@ -138,7 +140,7 @@ func (f *fakeNode) answerAll(recv func() (*dynamov1.Requests, error), send func(
 					reply.Id = r.Id
 					sending.Lock()
 					defer sending.Unlock()
-					_ = send(&dynamov1.Replies{Replies: f.noisy(reply), Clock: f.clock.Load()})
+					_ = send(&dynamov1.Replies{Replies: f.noisy(reply), Clock: int64(fakeClock)})
 				})
 			}
 		}
@@ -205,8 +207,8 @@ func awaitConnections(t *testing.T, c *client.Client) {
 	eventually.True(t, "connections to all nodes", func() bool { return client.Connect(c) })
 }
 
-// startNodes is like startFakes, but does not connect to the nodes. The nodes understand no frames if older is true.
-func startNodes(t *testing.T, cfg *client.Config, older bool, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
+// startNodes is like startFakes, but does not connect to the nodes. The nodes understand no frames if onlyGRPC is true.
+func startNodes(t *testing.T, cfg *client.Config, onlyGRPC bool, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
 	t.Helper()
 	topology := &dynamov1.TopologyReply{Layout: 1, Partitions: 1, Replicas: uint32(len(answers)), Width: uint32(len(answers))}
 	var fakes []*fakeNode
@@ -216,7 +218,7 @@ func startNodes(t *testing.T, cfg *client.Config, older bool, answers ...func(*d
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &fakeNode{addr: ln.Addr().String(), topology: topology, answer: answer, older: older, more: make(chan struct{})}
+		f := &fakeNode{addr: ln.Addr().String(), topology: topology, answer: answer, onlyGRPC: onlyGRPC, more: make(chan struct{})}
 		topology.Owners = append(topology.Owners, uint32(i))
 		topology.Nodes = append(topology.Nodes, &dynamov1.TopologyNode{Id: f.addr, Address: f.addr})
 		fakes = append(fakes, f)
@@ -238,7 +240,7 @@ func serve(t *testing.T, server *grpc.Server, ln net.Listener, f *fakeNode) {
 	t.Helper()
 	served := make(chan error, 2)
 	frames := frame.NewServer(f.frames)
-	if f.older {
+	if f.onlyGRPC {
 		served <- nil
 	} else {
 		split := mux.New(ln, mux.LimitsFor(0, 0), slog.New(slog.DiscardHandler))

@@ -32,14 +32,6 @@ func decides(r *dynamov1.Request) *dynamov1.Reply {
 	return &dynamov1.Reply{Result: &dynamov1.Reply_GuardedWritten{GuardedWritten: &dynamov1.GuardedWriteReply{Version: 7}}}
 }
 
-// answersAsOlder answers like a node of a release without guarded keys.
-func answersAsOlder(*dynamov1.Request) *dynamov1.Reply {
-	return &dynamov1.Reply{Result: &dynamov1.Reply_Failure{Failure: &dynamov1.Failure{
-		Reason:  dynamov1.Reason_REASON_INVALID_REQUEST,
-		Message: "the request has no known operation; it must have get, put, delete, keys, fields or update",
-	}}}
-}
-
 // The client asks the next owner after a refusal, but repeats no write that a node may have executed.
 func TestAttemptsOfGuardedWrites(t *testing.T) {
 	cutOff := fails(dynamov1.Reason_REASON_NO_MAJORITY, notWritten)
@@ -56,7 +48,6 @@ func TestAttemptsOfGuardedWrites(t *testing.T) {
 		"a cut during a write":  {[]answerFunc{fails(dynamov1.Reason_REASON_NO_MAJORITY, unknown), decides}, []int{1, 0}, client.ErrNoMajority, client.Unknown},
 		"a stop during a write": {[]answerFunc{fails(dynamov1.Reason_REASON_STOPPED, unknown), decides}, []int{1, 0}, nil, client.Unknown},
 		"a broken connection":   {[]answerFunc{breaks, decides}, []int{1, 0}, client.ErrTimeout, client.Unknown},
-		"an older release":      {[]answerFunc{answersAsOlder, decides}, []int{1, 0}, client.ErrUnsupported, client.NotWritten},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fakes, cl := startFakes(t, patient(), c.answers...)

@@ -27,13 +27,13 @@ func TestVeryLargeSetsAreRead(t *testing.T) {
 	}
 	cfg := client.DefaultConfig()
 	cfg.Timeout, cfg.AttemptTimeout = time.Minute, time.Minute
-	for _, older := range []bool{false, true} {
-		fakes, c := startNodes(t, cfg, older, large)
+	for _, onlyGRPC := range []bool{false, true} {
+		fakes, c := startNodes(t, cfg, onlyGRPC, large)
 		r, err := c.Get(t.Context(), key)
 		if err != nil || len(r.Values) != values {
 			t.Fatalf("%v; want %d values", err, values)
 		}
-		if !older {
+		if !onlyGRPC {
 			continue
 		}
 		fakes[0].mu.Lock()

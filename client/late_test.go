@@ -8,26 +8,12 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 )
 
-// fakeClock is the time of the fake nodes, which stands still.
-const fakeClock = time.Hour
-
-// startTimed is startFakes with nodes that send their clocks.
-func startTimed(t *testing.T, cfg *client.Config, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
-	t.Helper()
-	fakes, c := startNodes(t, cfg, false, answers...)
-	for _, f := range fakes {
-		f.clock.Store(int64(fakeClock))
-	}
-	awaitConnections(t, c)
-	return fakes, c
-}
-
 func TestNextNodeIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
 	cfg := patient()
 	cfg.AttemptTimeout = 50 * time.Millisecond
 	began := time.Now() // before any node has sent its clock
 	asked := make(chan time.Duration, 1)
-	fakes, c := startTimed(t, cfg, silent, func(r *dynamov1.Request) *dynamov1.Reply {
+	fakes, c := startFakes(t, cfg, silent, func(r *dynamov1.Request) *dynamov1.Reply {
 		if isPut(r) {
 			asked <- time.Since(began)
 		}
@@ -48,7 +34,7 @@ func TestNextNodeIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
 func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
 	cfg := patient()
 	cfg.AttemptTimeout = 10 * time.Second
-	fakes, c := startTimed(t, cfg, first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
+	fakes, c := startFakes(t, cfg, first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
 	if _, err := c.Put(t.Context(), key, []byte("v"), nil, client.WithIdempotencyKey("k")); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +51,7 @@ func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
 func TestStaleWriteIsSentAgainWithMoreTime(t *testing.T) {
 	cfg := patient()
 	cfg.AttemptTimeout = 10 * time.Second
-	_, c := startTimed(t, cfg, first(3, fails(dynamov1.Reason_REASON_STALE, notWritten), succeeds))
+	_, c := startFakes(t, cfg, first(3, fails(dynamov1.Reason_REASON_STALE, notWritten), succeeds))
 	if _, err := c.Put(t.Context(), key, []byte("v"), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +60,7 @@ func TestStaleWriteIsSentAgainWithMoreTime(t *testing.T) {
 // When all nodes are slow, many writes are late at once and the retry budget is soon empty. Each of them would have
 // succeeded if it had been allowed to wait.
 func TestLateWriteNeedsNoRetryBudget(t *testing.T) {
-	_, c := startTimed(t, patient(), first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
+	_, c := startFakes(t, patient(), first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
 	c.Spend()
 	if _, err := c.Put(t.Context(), key, []byte("v"), nil); err != nil {
 		t.Fatal(err)
@@ -87,7 +73,7 @@ func TestAnswerWaitsWhileAnotherNodeMayBegin(t *testing.T) {
 	cfg := patient()
 	cfg.AttemptTimeout = 50 * time.Millisecond
 	asked := make(chan struct{})
-	_, c := startTimed(t, cfg, func(r *dynamov1.Request) *dynamov1.Reply {
+	_, c := startFakes(t, cfg, func(r *dynamov1.Request) *dynamov1.Reply {
 		if isPut(r) {
 			<-asked
 		}

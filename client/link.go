@@ -306,7 +306,6 @@ func (l *link) receive(conn connection) error {
 
 // readClock notes the node's time in a message that has arrived now.
 func (l *link) readClock(now time.Time, clock int64) {
-	l.node.timed.Store(clock != 0)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.clock = l.clock.Or(remoteclock.Reading{At: now.Sub(l.node.created), Remote: time.Duration(clock)})

@@ -24,7 +24,6 @@ type node struct {
 	p99      atomic.Int64  // 99th percentile of its latency in nanoseconds; 0 if not known
 	// stalled: a request timed out, and the node has answered none since.
 	stalled atomic.Bool
-	timed   atomic.Bool            // it sends its clock, so its writes have a time to begin; older releases do not
 	reached atomic.Bool            // it has been connected at least once
 	probed  atomic.Int64           // time of the latest probe, in nanoseconds since created
 	avoided atomic.Int64           // until when guarded requests avoid it, in nanoseconds since created

@@ -73,7 +73,7 @@ func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, err
 }
 
 // Wait reads the key when it no longer has a version, or else after a time of at most a minute. The version 0 stands for a key
-// that does not exist, and so does the zero result. A node of an older release does not wait.
+// that does not exist, and so does the zero result.
 func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, options ...Option) (GuardedValue, error) {
 	q := g.request(core.OpGuardedGet, options)
 	q.Reject(contract.CheckWait(most))

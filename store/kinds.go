@@ -38,8 +38,8 @@ var (
 	ErrClockTooLong = contract.ErrClockTooLong
 	// ErrStorageFull means that too few nodes have space for a write. Reads and deletes still work.
 	ErrStorageFull = contract.ErrStorageFull
-	// ErrUnsupported means that some nodes may run a release that does not know the operation, such as Keys or a write
-	// with WithTTL. Upgrade all nodes. Nodes that are down count too.
+	// ErrUnsupported means that some nodes may run a release that does not know the operation. Upgrade all nodes.
+	// Nodes that are down count too.
 	ErrUnsupported = contract.ErrUnsupported
 	// ErrStale means that the nodes that can be reached miss a write that the caller has seen, according to WithSeen or
 	// to a Session. Retry the read later, or read without the Session or WithSeen.

@@ -84,7 +84,7 @@ func (c *claim) await(ctx context.Context, locked bool, pause time.Duration) boo
 			return true
 		}
 	}
-	return sleep(ctx, pause-time.Since(began)) // a node of an older release has answered at once
+	return sleep(ctx, pause-time.Since(began)) // the read may have failed at once
 }
 
 // take tries once to write the claim's value. It returns the time before the write.

@@ -152,7 +152,7 @@ func WithIdempotencyKey(key string) Option {
 
 // WaitWhile makes Get wait while the key has the values of an earlier result, for at most a minute. Get returns as soon as they
 // have changed or expired, and otherwise returns them again when the time is over. The timeout begins after it. A nil result
-// stands for a key that does not exist. A node of an older release does not wait.
+// stands for a key that does not exist.
 func WaitWhile(last *GetResult, most time.Duration) Option {
 	return func(o *options) {
 		o.Reject(contract.CheckWait(most))

@@ -104,7 +104,6 @@ func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option
 type watcher struct {
 	saved    *string // the cursor of WithCursor
 	progress bool    // WithProgress
-	listing  bool    // between EventReset and EventListed
 	yield    func(Event, error) bool
 }
 
@@ -112,13 +111,9 @@ type watcher struct {
 func (w *watcher) deliver(e Event, cursor string) bool {
 	switch e.Kind {
 	case EventReset:
-		*w.saved, w.listing = "", true
+		*w.saved = ""
 	case EventListed, EventProgress, EventCurrent:
-		unmarked := w.listing && e.Kind != EventListed // a node of release 0.4 has sent the list
-		if unmarked && !w.deliver(Event{Kind: EventListed, Owners: e.Owners, CutOff: e.CutOff}, cursor) {
-			return false
-		}
-		*w.saved, w.listing = cursor, false
+		*w.saved = cursor
 		if e.Kind != EventCurrent && !w.progress {
 			return true
 		}

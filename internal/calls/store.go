@@ -26,7 +26,7 @@ type State = request.State
 type Result struct {
 	Values  []store.Version // of a get; none if the key does not exist
 	Quorum  store.QuorumMet // of a get
-	Context *store.Context  // of a get, put or delete; with Request.Remember also of a counter, set or map, unless the node is too old
+	Context *store.Context  // of a get, put or delete; with Request.Remember also of a counter, set or map
 
 	Type   types.Type // and Fields: of core.OpGetFields, as from types.Read
 	Fields []types.Field
