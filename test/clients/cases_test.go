@@ -21,7 +21,7 @@ import (
 
 var (
 	clients = flag.String("clients", "go,python,asyncio,node", "the clients to test; there is also chromium")
-	dynamo  = flag.String("clients.program", "../../bin/dynamo", "the program of the nodes, which may be an earlier release")
+	dynamo  = flag.String("clients.program", "../../bin/dynamo", "the program of the nodes, which may be the previous release")
 )
 
 // installed is a folder outside the repository, with the installed packages and the drivers. Its parent has the frameworks.

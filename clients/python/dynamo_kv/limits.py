@@ -1,16 +1,13 @@
 """A storage for the library limits. Importing this module registers the scheme dynamo://."""
 
-import math
 import time
 from contextlib import suppress
 from typing import Any
 
 from limits.storage import Storage
 
-from . import Client, Counter, DynamoError, Hit, NotFoundError, UnavailableError
+from . import Client, DynamoError, NotFoundError, UnavailableError
 from ._adapters import MAX_TTL, stored_key
-
-OLD_RELEASE = 5  # seconds for which the nodes are assumed not to know windows
 
 
 class DynamoStorage(Storage):
@@ -26,29 +23,19 @@ class DynamoStorage(Storage):
             raise ValueError("the prefix must not be empty, because reset() deletes all keys that have it")
         self._client = Client(uri.removeprefix("dynamo://"), **options)
         self._prefix = prefix
-        self._refused_window = -math.inf  # monotonic time when a node has last refused that parameter
 
     @property
     def base_exceptions(self) -> type[Exception]:
         return DynamoError
 
     def incr(self, key: str, expiry: int, amount: int = 1) -> int:
-        window = min(expiry, MAX_TTL)
         counter = self._client.counter(self._key(key))
         try:
-            if hit := self._try_hit(counter, window, amount):
-                return hit.count
-            count = counter.add(amount)
+            return counter.hit(min(expiry, MAX_TTL), amount).count
         except UnavailableError as error:
             if not error.may_be_stored:
                 raise
-            count = max(counter.get(), amount)  # a retry could count the hit twice
-        # Each such hit checks the TTL, so the window also ends if the first hit has failed halfway.
-        with suppress(NotFoundError):
-            ttl = self._client.expiry(self._key(key))
-            if ttl.get() is None:
-                ttl.set(window)
-        return count
+            return max(counter.get(), amount)  # a retry could count the hit twice
 
     def get(self, key: str) -> int:
         count = self._client.counter(self._key(key)).get()
@@ -74,19 +61,6 @@ class DynamoStorage(Storage):
 
     def _key(self, key: str) -> str:
         return stored_key(self._prefix, key)
-
-    def _try_hit(self, counter: Counter, window: float, amount: int) -> Hit | None:
-        """Counts with one request. Returns None if the nodes run a release that cannot do that."""
-        if time.monotonic() - self._refused_window < OLD_RELEASE:
-            return None
-        try:
-            return counter.hit(window, amount)
-        except DynamoError as error:
-            if 'parameter "window" is unknown' in str(error):
-                self._refused_window = time.monotonic()
-            elif error.code != "unsupported":
-                raise
-            return None
 
     def _seconds_left(self, key: str) -> float:
         with suppress(NotFoundError):

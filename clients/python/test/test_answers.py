@@ -10,14 +10,14 @@ from typing import Any
 
 from nodes import PATIENT
 
-from dynamo_kv import AccessError, BatchError, Client, Current, Listed, Progress, UnavailableError
+from dynamo_kv import AccessError, BatchError, Client, Listed, Progress, UnavailableError
 from dynamo_kv.asyncio import Client as AsyncClient
 from dynamo_kv.django.cache import DynamoCache
 from dynamo_kv.limits import DynamoStorage
 
 
-def failure(code: str, outcome: str = "not_written", message: str = "") -> object:
-    return {"error": {"code": code, "outcome": outcome, "message": message}}
+def failure(code: str, outcome: str = "not_written") -> object:
+    return {"error": {"code": code, "outcome": outcome, "message": ""}}
 
 
 class AnswersTest(unittest.TestCase):
@@ -50,16 +50,15 @@ class AnswersTest(unittest.TestCase):
         first, second = (request.headers["Idempotency-Key"] for request in self.sent)
         self.assertTrue(first and first == second)
 
-    def test_limit_counts_at_a_release_without_windows(self) -> None:
-        refusal = failure("invalid_request", message='the query parameter "window" is unknown')
-        self.serve((200, ""), (400, refusal), (200, {"value": 1}), (200, {}), (200, ""))
-        self.assertEqual(DynamoStorage(f"dynamo://{self.address}", **PATIENT).incr("k", 60), 1)
-        self.assertIn("ttl=60000ms", self.sent[-1].path)
+    def test_limit_reads_the_count_after_an_unknown_outcome(self) -> None:
+        self.serve((200, ""), (503, failure("quorum", "unknown")), (200, {"value": 3}))
+        self.assertEqual(DynamoStorage(f"dynamo://{self.address}", **PATIENT).incr("k", 60), 3)
+        self.assertEqual([request.command for request in self.sent], ["GET", "POST", "GET"])
 
-    def test_cache_counts_at_a_release_without_guarded_increments(self) -> None:
-        self.serve((200, ""), (405, failure("method_not_allowed")), (200, 41), (200, ""))
-        self.assertEqual(DynamoCache(self.address, {"OPTIONS": PATIENT}).incr("k"), 42)
-        self.assertEqual((self.sent[-1].body, self.sent[-1].headers["If-Match"]), (b"42", '"7"'))
+    def test_cache_counts_beyond_64_bits(self) -> None:
+        self.serve((200, ""), (409, failure("not_a_number")), (200, 2**64), (200, ""))
+        self.assertEqual(DynamoCache(self.address, {"OPTIONS": PATIENT}).incr("k"), 2**64 + 1)
+        self.assertEqual((int(self.sent[-1].body), self.sent[-1].headers["If-Match"]), (2**64 + 1, '"7"'))
 
     def test_only_lists_for_deletes_confirm_them(self) -> None:
         self.assertEqual(list(self.serve((200, {}), (200, {}), (200, {})).keys()), [])
@@ -76,12 +75,6 @@ class AnswersTest(unittest.TestCase):
             ).add()
         self.assertTrue(caught.exception.may_be_stored)
         self.assertEqual([request.command for request in self.sent], ["GET", "POST"] * 2)
-
-    def test_release_without_the_parameter_context(self) -> None:
-        refusal = failure("invalid_request", message='the query parameter "context" is unknown')
-        counter = self.serve((400, refusal), (200, {"value": 1}), (200, {"value": 2})).counter("k")
-        self.assertEqual([counter.get(), counter.get()], [1, 2])
-        self.assertEqual(["context=false" in request.path for request in self.sent], [True, False, False])
 
     def test_session_sends_the_context_of_its_write(self) -> None:
         session = self.serve((200, ""), (200, "")).session()
@@ -108,7 +101,7 @@ class AnswersTest(unittest.TestCase):
     def test_watch_drops_its_cursor_at_a_reset(self) -> None:
         reset = (200, {"reset": True})
         db = self.serve((200, {"current": True, "cursor": "x", "owners": 3}), reset, reset)
-        list(islice(db.collection("c").watch(), 6))
+        list(islice(db.collection("c").watch(), 5))
         self.assertEqual(["cursor=x" in request.path for request in self.sent], [False, True, False])
 
     def test_watch_leaves_a_node_that_is_cut_off(self) -> None:
@@ -119,12 +112,6 @@ class AnswersTest(unittest.TestCase):
         events = list(islice(db.collection("c").watch(), 2))
         self.assertEqual(events, [Listed("x", 1, cut_off=True), Progress("y", 2)])
         self.assertIn("cursor=x", self.sent[1].path)
-
-    def test_watch_at_release_0_4(self) -> None:
-        refusal = {"error": {"code": "invalid_request", "message": 'the parameter "progress" is unknown'}}
-        db = self.serve((400, refusal), (200, {"current": True, "cursor": "x", "owners": 3}))
-        self.assertEqual(list(islice(db.collection("c").watch(), 2)), [Listed("x", 3), Current("x", 3)])
-        self.assertEqual(["progress" in request.path for request in self.sent], [True, False])
 
     def test_open_watches_end_quietly_with_the_event_loop(self) -> None:
         self.serve(*[(200, {"reset": True})] * 10)

@@ -25,7 +25,6 @@ const MAX_NODE_TIMEOUT_MS = 60_000; // the most that nodes accept
 const NODE_SHARE = 2 / 3; // of an attempt's time, so that the node can report its timeout and the outcome
 const MIN_ATTEMPT_MS = 50; // a shorter attempt would only hide the previous error
 const PROBE_AFTER_MS = 5000; // without an answer, a node must answer a probe before it gets an unrepeatable write
-const OLD_RELEASE_MS = 60_000; // how long a node is assumed not to know the parameter context
 const BYTES_PER_MS = 1024; // a body extends the time limits by a second for each MiB
 const RETURN_EVERY_MS = 5000; // how often the client checks whether a node that it has left is back
 const LONG_POLL_MS = 2000; // short, so that a waiter soon notices a frozen node
@@ -159,16 +158,9 @@ export class Cluster {
     // Browsers cache a preflight for each URL, so the parameter should rarely change.
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
     const query: Query = { timeout: duration(Number(share.toPrecision(2))), ...request.query };
-    if (performance.now() - node.refusedContext < OLD_RELEASE_MS) query.context = undefined;
-    try {
-      const reply = await node.exchange(request, limit, query);
-      request.accept?.(reply);
-      return reply;
-    } catch (error) {
-      if (query.context !== false || !String(error).includes('parameter "context" is unknown')) throw error;
-      node.refusedContext = performance.now(); // release 0.4
-      return this.#try(node, request, patience, deadline);
-    }
+    const reply = await node.exchange(request, limit, query);
+    request.accept?.(reply);
+    return reply;
   }
 
   /** Moves to the first preferred node that can serve all keys, so that clients spread evenly again. */

@@ -30,8 +30,6 @@ export class Node {
   readonly url: URL;
   /** performance.now() of the latest answer since the latest failure. */
   answered = -Infinity;
-  /** performance.now() at which the node did not know the parameter context. */
-  refusedContext = -Infinity;
   readonly transport: Transport;
   readonly #onRequest: NodeOptions["onRequest"];
   readonly #authorization: string | undefined;

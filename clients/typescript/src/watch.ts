@@ -70,40 +70,30 @@ export async function* watch(
 async function* follow(cluster: Cluster, path: string, options: WatchOptions): AsyncGenerator<WatchEvent, void> {
   const { prefix, quorum, r, signal } = options;
   let cursor = options.cursor;
-  let progress: true | undefined = true; // nodes of release 0.4 refuse it
-  let mostOwners = 1; // they also do not say that they are cut off
   let moves = 0; // since a replica reached a majority
   for (let failures = 0; !signal?.aborted; failures++) {
     const node = cluster.nodes[0];
     const stayUntil = performance.now() + Math.min(moves * STAY_STEP_MS, MAX_STAY_MS);
-    const request: Request = { method: "GET", path, query: { prefix, cursor, quorum, r, progress }, signal };
+    const request: Request = { method: "GET", path, query: { prefix, cursor, quorum, r, progress: true }, signal };
     try {
       for await (const event of events(node, request)) {
-        if (event.type === "current" && !cursor) yield { ...event, type: "listed" }; // release 0.4
         yield event;
         if (signal?.aborted) return;
         if (event.type === "reset") cursor = undefined;
         if (!("cursor" in event)) continue;
         cursor = event.cursor;
         failures = 0;
-        mostOwners = Math.max(mostOwners, event.owners);
-        const cutOff = progress ? event.cutOff : 2 * event.owners <= mostOwners;
-        if (!cutOff) moves = 0;
-        if (!cutOff || performance.now() < stayUntil) continue;
+        if (!event.cutOff) moves = 0;
+        if (!event.cutOff || performance.now() < stayUntil) continue;
         moves++;
         break;
       }
     } catch (error) {
       if (signal?.aborted) return;
-      if (progress && String(error).includes('parameter "progress" is unknown')) {
-        progress = undefined;
-        continue;
-      }
       if (!(error instanceof UnavailableError)) throw error;
       error.mayBeStored = false;
       yield { type: "interrupted", error };
     }
-    progress = true;
     cluster.demote(node);
     await sleep(backoff(failures), signal);
   }

@@ -8,7 +8,7 @@ import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
 import { KeyvStore } from "dynamo-kv/keyv";
 
-const failure = (code, outcome = "not_written", message = "") => ({ error: { code, outcome, message } });
+const failure = (code, outcome = "not_written") => ({ error: { code, outcome, message: "" } });
 
 /** Returns a client that gets these statuses and bodies, and the requests that it has sent. */
 function serve(...answers) {
@@ -52,13 +52,6 @@ test("clearing sessions ends each listed one, whatever a read shows", async () =
   assert.equal(sent.at(-1).method, "POST");
 });
 
-test("a release without the parameter context", async () => {
-  const refusal = failure("invalid_request", undefined, 'the query parameter "context" is unknown');
-  const { db, urlsWith } = serve([400, refusal], [200, { value: 1 }], [200, { value: 2 }]);
-  assert.deepEqual([await db.counter("k").get(), await db.counter("k").get()], [1, 2]);
-  assert.deepEqual(urlsWith("context=false"), [true, false, false]);
-});
-
 test("a session sends the context of its write", async () => {
   const { db, sent } = serve([200, ""], [200, ""]);
   const session = db.session();
@@ -99,15 +92,6 @@ test("a watch leaves a node that is cut off", async () => {
   assert.deepEqual(urlsWith("cursor=x"), [false, true]);
 });
 
-test("a watch at a release without the parameter progress", async () => {
-  const refusal = failure("invalid_request", undefined, 'the query parameter "progress" is unknown');
-  const { db, urlsWith } = serve([400, refusal], [200, { current: true, cursor: "x", owners: 3 }]);
-  const watch = db.collection("c").watch();
-  assert.deepEqual([(await watch.next()).value.type, (await watch.next()).value.type], ["listed", "current"]);
-  await watch.return();
-  assert.deepEqual(urlsWith("progress"), [true, false]);
-});
-
 test("bad arguments send nothing", async () => {
   const { db, sent } = serve();
   await assert.rejects(db.put("k", "v", { signal: AbortSignal.abort() }), { code: "aborted", mayBeStored: false });
@@ -118,9 +102,8 @@ test("bad arguments send nothing", async () => {
   assert.deepEqual(sent, []);
 });
 
-test("a limiter counts at a release without windows", async () => {
-  const refusal = failure("invalid_request", undefined, 'the query parameter "window" is unknown');
-  const { db, sent } = serve([200, ""], [400, refusal], [200, { value: 1 }], [200, {}], [200, ""]);
-  assert.equal((await new RateLimitStore(db).increment("k")).totalHits, 1);
-  assert.match(sent.at(-1).url, /ttl=60000ms/);
+test("a limiter reads the count after an unknown outcome", async () => {
+  const { db, sent } = serve([200, ""], [503, failure("quorum", "unknown")], [200, { value: 3 }], [200, {}]);
+  assert.equal((await new RateLimitStore(db).increment("k")).totalHits, 3);
+  assert.equal(sent.map(({ method }) => method).join(), "GET,POST,GET,GET");
 });

@@ -27,7 +27,6 @@ MIN_ATTEMPT = 0.05  # a shorter attempt would only hide the previous error
 PROBE_AFTER = 5  # without an answer, a node must answer a probe before it gets an unrepeatable write
 RETURN_EVERY = 5  # how often the client checks whether a node that it has left is back
 LONG_POLL = 2  # short, so that a waiter soon notices a frozen node
-OLD_RELEASE = 60  # how long a node is assumed not to know the parameter context
 
 
 def backoff(failures: int) -> float:
@@ -195,15 +194,7 @@ class Cluster:
         # Without a retry, giving up early gains nothing, unless the caller is in a hurry.
         limit = patience if request.repeatable or request.urgent else left()
         query: Json = {"timeout": min(limit * NODE_SHARE, MAX_NODE_TIMEOUT)}
-        if time.monotonic() - node.refused_context < OLD_RELEASE:
-            query["context"] = None
-        try:
-            response = await self._send(node, request, query, patience, limit)
-        except DynamoError as error:
-            if "context" in query or 'parameter "context" is unknown' not in str(error):
-                raise
-            node.refused_context = time.monotonic()  # release 0.4
-            return await self._try(node, request, patience, deadline)
+        response = await self._send(node, request, query, patience, limit)
         if request.accept:
             request.accept(response)
         return response

@@ -121,7 +121,6 @@ class Node:
             raise ValueError(f"{address} does not use TLS; remove http:// or the argument tls")
         self.name = url.netloc
         self.answered = -math.inf  # monotonic time of the latest answer since the latest failure
-        self.refused_context = -math.inf  # monotonic time at which it did not know the parameter context
         self._tls = (tls or create_default_context()) if url.scheme == "https" else None
         self._host = url.hostname
         self._port = url.port or ((443 if self._tls else 80) if "://" in address else 7171)

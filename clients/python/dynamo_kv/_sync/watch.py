@@ -6,8 +6,8 @@ import time
 from collections.abc import Generator
 from contextlib import closing
 
-from .._errors import DynamoError, UnavailableError
-from .._types import Checkpoint, Event, Interrupted, Listed, Reset
+from .._errors import UnavailableError
+from .._types import Checkpoint, Event, Interrupted, Reset
 from .._wire import Request, event_of
 from .cluster import Cluster, backoff
 from .http import Node
@@ -34,7 +34,6 @@ class Watch:
         """Yields the events of one node after another. It also leaves a node whose replica is cut off."""
         request = self._request
         failures = 0
-        most_owners = 1  # nodes of release 0.4 do not say that they are cut off
         moves = 0  # since a replica reached a majority
         request.query["progress"] = True
         while not self._is_closed():
@@ -50,14 +49,10 @@ class Watch:
                         if not isinstance(event, Checkpoint):
                             yield event
                             continue
-                        if not request.query["cursor"] and not isinstance(event, Listed):  # release 0.4
-                            yield Listed(event.cursor, event.owners)
                         yield event
                         request.query["cursor"] = event.cursor
                         failures = 0
-                        most_owners = max(most_owners, event.owners)
-                        seems_cut_off = not request.query["progress"] and 2 * event.owners <= most_owners
-                        if not event.cut_off and not seems_cut_off:
+                        if not event.cut_off:
                             moves = 0
                         elif time.monotonic() >= stay_until:
                             moves += 1
@@ -67,12 +62,6 @@ class Watch:
                     return
                 error.may_be_stored = False
                 yield Interrupted(error)
-            except DynamoError as error:
-                if not request.query["progress"] or 'parameter "progress" is unknown' not in str(error):
-                    raise
-                request.query["progress"] = None  # release 0.4
-                continue
-            request.query["progress"] = True
             self._cluster.demote(node)
             sleep(backoff(failures))
             failures += 1

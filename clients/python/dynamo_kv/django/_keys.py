@@ -61,9 +61,8 @@ class GuardedKeys:
         except ConditionFailedError:
             return None
         except DynamoError as error:
-            is_old_release = error.code == "method_not_allowed"
             may_exceed_64_bits = error.code in ("not_a_number", "invalid_request")
-            if not (is_old_release or may_exceed_64_bits):
+            if not may_exceed_64_bits:
                 raise
         return _increment_by_puts(entry, delta)
 

@@ -5,8 +5,6 @@ import type { Hit } from "../typed.js";
 import type { Limits } from "../wire.js";
 import { ignoreMissing, Keys, limitTtl } from "./shared.js";
 
-const OLD_RELEASE_MS = 5000; // how long the nodes are assumed not to know windows
-
 export interface Hits {
   totalHits: number;
   resetTime: Date;
@@ -17,8 +15,6 @@ export class RateLimitStore {
   readonly prefix: string;
   readonly #keys: Keys;
   #windowMs = 60_000;
-  /** performance.now() when a node has last refused the parameter window. */
-  #refusedWindow = -Infinity;
 
   constructor(db: Database, options: { prefix?: string } = {}, ...extra: None) {
     check("RateLimitStore", extra, options, ["prefix"]);
@@ -58,35 +54,19 @@ export class RateLimitStore {
 
   async #count(key: string, amount: number, limits: Limits): Promise<Hit> {
     const counter = this.#keys.db.counter(key);
-    let count: number;
     try {
-      const hit = await this.#tryHit(key, amount, limits);
-      if (hit) return hit;
-      count = await counter.add(amount, limits);
+      return await counter.hit(this.#windowMs, amount, limits);
     } catch (error) {
       if (!(error as DynamoError).mayBeStored) throw error;
-      count = await counter.get(limits); // a retry could count the hit twice
-    }
-    return this.#withWindow(key, count, limits);
-  }
-
-  /** Counts with one request. Returns nothing if the nodes run a release that cannot do that. */
-  async #tryHit(key: string, amount: number, limits: Limits): Promise<Hit | undefined> {
-    if (performance.now() - this.#refusedWindow < OLD_RELEASE_MS) return undefined;
-    try {
-      return await this.#keys.db.counter(key).hit(this.#windowMs, amount, limits);
-    } catch (error) {
-      if (String(error).includes('parameter "window" is unknown')) this.#refusedWindow = performance.now();
-      else if ((error as DynamoError).code !== "unsupported") throw error;
-      return undefined;
+      const count = await counter.get(limits); // a retry could count the hit twice
+      return this.#withWindow(key, count, limits);
     }
   }
 
-  /** Adds the TTL to a count. It sets a missing TTL, so the window also ends if its first hit has failed halfway. */
+  /** Adds the TTL to a count. A counter without a TTL gets a whole window from its next hit. */
   async #withWindow(key: string, count: number, limits: Limits): Promise<Hit> {
     const expiry = this.#keys.db.expiry(key);
     const leftMs = await expiry.get(limits).catch((error) => ignoreMissing(error) ?? 0);
-    if (leftMs === undefined) await expiry.set(this.#windowMs, limits).catch(ignoreMissing);
     return { count, ttlMs: leftMs ?? this.#windowMs };
   }
 }
