@@ -117,8 +117,6 @@ func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, pr
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	case f.Code == "":
 		return nil, &answerError{addr, "", fmt.Sprintf("the answer has the status %d and no reason", a.Status)}
-	case f.Code == "no_such_path":
-		return nil, &answerError{addr, contract.CodeUnsupported.String(), "the node runs a release without backups; upgrade all nodes"}
 	case f.Code == contract.CodeNoMajority.String():
 		return nil, &answerError{addr, f.Code, f.Message + "; use --skip-guarded to leave guarded keys out"}
 	default:

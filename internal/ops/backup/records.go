@@ -11,7 +11,7 @@ import (
 
 // ReadRecords reads all data of a cluster as Take does, and calls each with one block at a time. It passes no key twice,
 // also if nodes fail. partial is the number of partitions that were read from too few filled owners. Nodes leave out the
-// keys without the prefix, unless they run an older release.
+// keys without the prefix.
 func ReadRecords(
 	ctx context.Context, n *Nodes, st *nodestatus.Status, prefix []byte, skipGuarded bool, each func(*Block) error,
 ) (partial int, err error) {
@@ -81,7 +81,7 @@ func WriteRecords(ctx context.Context, o *RestoreOptions, records iter.Seq[Recor
 }
 
 // countDifferent counts the present keys of a written batch that differ from their records. It asks what Replace would
-// write, which nodes of all releases answer.
+// write.
 func (r *restoring) countDifferent(ctx context.Context, addr string, b *batch, all []Record) (uint64, error) {
 	if r.Replace || b.present == 0 {
 		return 0, nil

@@ -53,7 +53,7 @@ func TestShareGivesUp(t *testing.T) {
 		after time.Duration
 	}{
 		"nodes are down":   {errors.New("down"), patience},
-		"old release":      {&answerError{code: "unsupported"}, 0},
+		"unsupported":      {&answerError{code: "unsupported"}, 0},
 		"no right":         {&answerError{code: "forbidden"}, 0},
 		"removed user":     {&answerError{code: "unauthenticated"}, 0},
 		"no space":         {&answerError{code: "storage_full"}, 0},

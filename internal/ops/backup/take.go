@@ -24,7 +24,7 @@ const Path = "/v1/backup"
 const FormatHeader = "Dynamo-Backup-Format"
 
 // PrefixHeader limits a request to the keys with a prefix, which is percent-encoded. The user then needs rights only for
-// these keys. Older nodes ignore the header, whereas they would refuse a query parameter.
+// these keys.
 const PrefixHeader = "Dynamo-Backup-Prefix"
 
 // PartialHeader is set in an answer for which too few filled owners were read, so that it may lack keys or have old values.
@@ -187,7 +187,7 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	if p.part.through.IsGuarded() {
 		query.Set("after_database", strconv.Itoa(int(p.part.through.Database)))
 	}
-	if t.SkipGuarded && t.Status.Guarded != nil { // nodes of older releases do not know the parameter
+	if t.SkipGuarded {
 		query.Set("skip_guarded", "true")
 	}
 	answer, err := t.Nodes.ask(ctx, addr, Path, query, t.prefix, p.body)

@@ -2,13 +2,11 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
@@ -79,12 +77,7 @@ func (r *restoring) raiseVersions(ctx context.Context, cluster string, highest u
 		}
 		return answer.Body.Close()
 	})
-	refused, ok := errors.AsType[*answerError](err)
-	switch {
-	case ok && (refused.code == contract.CodeInvalidRequest.String() || refused.code == contract.CodeUnsupported.String()):
-		r.Nodes.tell("warning: fencing tokens may repeat, because nodes of an older release cannot raise the versions of guarded keys; " +
-			"upgrade all nodes, and repeat the command")
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("raising the versions of guarded keys, which --skip-guarded leaves out: %w", err)
 	}
 	return nil

@@ -2,7 +2,6 @@ package busiest
 
 import (
 	"context"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -92,9 +91,6 @@ func (c *command) fetch(ctx context.Context) (*top.Report, nodehttp.Answer, erro
 	}
 	report := new(top.Report)
 	a, err := c.Fetch(ctx, &nodehttp.Request{Path: "/v1/top", Query: "limit=" + strconv.Itoa(limit)}, report)
-	if a.Status == http.StatusNotFound && a.Failure().Code != "" {
-		err = cli.Exitf(cli.ExitUsage, "the node at %s runs a release without dynamo top; upgrade it, or name another node with --addr", c.Addr())
-	}
 	return report, a, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -75,13 +74,11 @@ func (o *operation) showLayout(cmd *cobra.Command, nodes int) error {
 
 // layout returns the layout, and the answer of the node with it. With all, the node asks all owners for their health.
 func (o *operation) layout(ctx context.Context, all bool) (l layoutAnswer, a nodehttp.Answer, err error) {
+	r := &nodehttp.Request{Path: layoutPath}
 	if all {
-		a, err = o.Fetch(ctx, &nodehttp.Request{Path: layoutPath, Query: "all=true"}, &l)
-		if a.Status != http.StatusBadRequest { // older releases do not know the parameter
-			return l, a, err
-		}
+		r.Query = "all=true"
 	}
-	a, err = o.Fetch(ctx, &nodehttp.Request{Path: layoutPath}, &l)
+	a, err = o.Fetch(ctx, r, &l)
 	return l, a, err
 }
 

@@ -102,7 +102,7 @@ func colourOf(a *nodestatus.Availability) string {
 func (st *status) text(coloured bool) string {
 	b := cli.Page{Coloured: coloured}
 	b.Linef("node %s, cluster %s", st.Node, cmp.Or(st.Cluster, "none yet"))
-	if a := st.Availability; a != nil { // older releases have none
+	if a := st.Availability; a != nil {
 		b.Paint(colourOf(a), a.Summary)
 	}
 	b.Linef("layout %d, %s: %s, %s of each key%s", st.Layout.Version, st.Layout.Phase,

@@ -124,7 +124,7 @@ func (l *collectionList) run(cmd *cobra.Command) error {
 		if l.method == http.MethodDelete {
 			confirmDeletes(cmd, r)
 		}
-		a, err := l.do(cmd.Context(), r)
+		a, err := l.Do(cmd.Context(), r)
 		if err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (q *request) sweep(ctx context.Context, cmd *cobra.Command, method, collect
 			Count  int
 			Cursor string
 		}
-		a, err := q.do(ctx, requestOf(cmd, method, collectionPath, collection, query))
+		a, err := q.Do(ctx, requestOf(cmd, method, collectionPath, collection, query))
 		if err == nil {
 			err = q.Decode(a, &step)
 		}

@@ -105,7 +105,7 @@ func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 }
 
 // confirmDeletes makes a list complete the deletes that an earlier run has left on too few nodes, and makes the node log the
-// delete. It is a header, because older nodes refuse parameters that they do not know.
+// delete.
 func confirmDeletes(cmd *cobra.Command, list *nodehttp.Request) {
 	list.Header["Dynamo-Confirm-Deletes"] = cmp.Or(queryOf(cmd).Get("w"), "default")
 }

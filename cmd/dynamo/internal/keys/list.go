@@ -210,7 +210,7 @@ func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
 	out := make(chan fetched, 1)
 	go func() {
 		var f fetched
-		f.answer, f.err = k.do(cmd.Context(), r)
+		f.answer, f.err = k.Do(cmd.Context(), r)
 		out <- f
 	}()
 	return out

@@ -89,7 +89,7 @@ func queryOf(cmd *cobra.Command) url.Values {
 			query.Set(name, cmd.Flag(name).Value.String())
 		}
 	}
-	for _, name := range []string{"latest", "values"} { // older nodes refuse them even if they are false
+	for _, name := range []string{"latest", "values"} {
 		if on, _ := cmd.Flags().GetBool(name); on {
 			query.Set(name, "true")
 		}
@@ -150,7 +150,7 @@ func (q *request) send(cmd *cobra.Command, r *nodehttp.Request) (nodehttp.Answer
 	if r.Key == "" {
 		return nodehttp.Answer{}, emptyKey(cmd)
 	}
-	return q.do(cmd.Context(), r)
+	return q.Do(cmd.Context(), r)
 }
 
 // write sends a PUT or DELETE. Without the flag --context it overwrites all stored

@@ -128,7 +128,7 @@ func (q *request) printRows(cmd *cobra.Command, collection string, limit int) er
 			Rows   []json.RawMessage
 			Cursor string
 		}
-		a, err := q.do(cmd.Context(), requestOf(cmd, http.MethodGet, rowsPath, collection, query))
+		a, err := q.Do(cmd.Context(), requestOf(cmd, http.MethodGet, rowsPath, collection, query))
 		if e, ok := errors.AsType[*cli.Error](err); ok && printed > 0 {
 			e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s printed. To continue, repeat the command with --cursor %s", e.Hint, cli.Plural(printed, "row"), query.Get("cursor")))
 		}

@@ -81,7 +81,7 @@ func (k *keyList) sumSizes(cmd *cobra.Command, query url.Values, limit int) (siz
 // fetchSizes sends a request until the node answers or refuses it, at most so many times.
 func (k *keyList) fetchSizes(ctx context.Context, r *nodehttp.Request, tries int) (report sizes.Report, err error) {
 	for try := 1; ; try++ {
-		answer, err := k.do(ctx, r)
+		answer, err := k.Do(ctx, r)
 		if err == nil {
 			err = k.Decode(answer, &report)
 			return report, err

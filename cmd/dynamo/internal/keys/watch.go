@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,12 +75,15 @@ should read --json.`,
 
 // run watches until it is interrupted, which is no error.
 func (w *watcher) run(collection string) error {
-	w.askForProgress()
+	// The node must know which cursors a script has, so ask for the lines listed and progress only if the script gets them.
+	if w.progress || !w.JSON {
+		w.query.Set("progress", "true")
+	}
 	for ctx := w.cmd.Context(); ; {
 		var failed error // of the output
 		leaves, stayUntil := false, time.Now().Add(min(time.Duration(w.moves)*stayStep, maxStay))
 		r := requestOf(w.cmd, http.MethodGet, watchPath, collection, w.query)
-		a, err := w.Lines(ctx, r, func(line []byte) bool {
+		_, err := w.Lines(ctx, r, func(line []byte) bool {
 			failed = w.take(line)
 			leaves = w.stuck && time.Now().After(stayUntil)
 			return failed == nil && !leaves
@@ -89,13 +91,9 @@ func (w *watcher) run(collection string) error {
 		switch {
 		case failed != nil || ctx.Err() != nil:
 			return failed
-		case w.query.Has("progress") && strings.Contains(a.Failure().Message, `parameter "progress" is unknown`): // release 0.4
-			w.query.Del("progress")
-			continue
 		case !w.begun || cli.CodeOf(err) == cli.ExitUsage:
-			return w.blameRelease(r, a, err)
+			return err
 		}
-		w.askForProgress()
 		w.Demote()
 		if leaves {
 			w.moves++
@@ -106,14 +104,6 @@ func (w *watcher) run(collection string) error {
 		case <-ctx.Done():
 		case <-time.After(reconnectPause):
 		}
-	}
-}
-
-// askForProgress asks for the lines listed and progress, unless a script would not get them. The node must know which cursors the
-// script has.
-func (w *watcher) askForProgress() {
-	if w.progress || !w.JSON {
-		w.query.Set("progress", "true")
 	}
 }
 

@@ -8,22 +8,19 @@ import (
 	"testing"
 )
 
-// Behind one address, the watch meets a node that is cut off, and then one of release 0.4.
+// Behind one address, the watch meets a node that is cut off, and resumes at another one.
 func TestWatchConnectsAgain(t *testing.T) {
 	var requests atomic.Int32
 	_, errs := failureOf(t, "watch inbox", func(w http.ResponseWriter, r *http.Request) {
-		switch requests.Add(1) {
-		case 1:
-			_, _ = fmt.Fprintln(w, `{"progress":true,"cursor":"x","owners":1,"cut_off":true}`)
-			_ = http.NewResponseController(w).Flush()
-			<-r.Context().Done()
-		case 2:
-			refusing(http.StatusBadRequest, "invalid_request", `the query parameter "progress" is unknown`, "")(w, r)
-		default:
+		if requests.Add(1) > 1 {
 			refusing(http.StatusForbidden, "forbidden", "<"+r.URL.RawQuery+">", "")(w, r)
+			return
 		}
+		_, _ = fmt.Fprintln(w, `{"progress":true,"cursor":"x","owners":1,"cut_off":true}`)
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
 	})
-	if !strings.Contains(errs, "<cursor=x>") {
+	if !strings.Contains(errs, "<cursor=x&progress=true>") {
 		t.Errorf("the watch ends with %s", errs)
 	}
 }

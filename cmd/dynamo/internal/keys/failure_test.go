@@ -31,34 +31,6 @@ func refusing(status int, code, message, outcome string) http.HandlerFunc {
 	}
 }
 
-// The answers are those of older releases.
-func TestOlderNode(t *testing.T) {
-	noPath := refusing(http.StatusNotFound, "no_such_path", "there is nothing at this path", "")
-	invalid := func(message string) http.HandlerFunc {
-		return refusing(http.StatusBadRequest, "invalid_request", message, "")
-	}
-	for _, c := range []struct {
-		line, lacks string
-		server      http.HandlerFunc
-	}{
-		{"counter add k", "counters", noPath},
-		{"set get k", "sets", noPath},
-		{"map remove k f", "maps", noPath},
-		{"ttl get k", "'dynamo ttl'", noPath},
-		{"ttl set k 1h --guarded", "'dynamo ttl'", noPath},
-		{"get k --guarded", "guarded keys", noPath},
-		{"keys --guarded", "guarded keys", noPath},
-		{"get k --latest", "--latest", invalid(`the query parameter "latest" is unknown; it must be r, w, timeout`)},
-		{"keys --values", "--values", invalid(`the query parameter "values" is unknown; it must be prefix, limit`)},
-		{"set add k m --ttl 1h", "--ttl and --expires for counters, sets and maps", invalid("ttl and expires are only allowed for PUT /v1/kv/{key}")},
-	} {
-		code, errs := failureOf(t, c.line, c.server)
-		if code != cli.ExitNotDone || !strings.Contains(errs, "runs a release without "+c.lacks+"; upgrade all nodes") {
-			t.Errorf("%s: exit code %d: %s", c.line, code, errs)
-		}
-	}
-}
-
 // An addition that may have counted must not be repeated blindly, unlike an operator's POST.
 func TestUnknownAddition(t *testing.T) {
 	for name, c := range map[string]struct {
