@@ -5,14 +5,12 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 )
 
 // needs says what the changes of a job need, beside a majority of the owners. A shared write may be refused for one of these reasons.
 type needs struct {
-	clock  bool // it sets an expiry, or the time of scripts
-	space  bool // a value grows
-	format bool // it writes a sorted set or a large value
+	clock bool // it sets an expiry, or the time of scripts
+	space bool // a value grows
 }
 
 // add adds the needs of one change.
@@ -23,7 +21,6 @@ func (n *needs) add(before, after *core.GuardedValue) {
 	setsExpiry := after.Expires != 0 && after.Expires != before.Expires
 	n.clock = n.clock || setsExpiry || after.Time > before.Time
 	n.space = n.space || !before.Exists() || len(after.Data) > len(before.Data)
-	n.format = n.format || sortedset.Is(after.Type, after.Data) || len(after.Data) > core.SmallGuardedBytes
 }
 
 // explains reports whether the job may be the reason why a shared request was refused with a code.
@@ -33,8 +30,6 @@ func (j *Job) explains(code core.Code) bool {
 		return j.needs.clock
 	case core.CodeStorageFull:
 		return j.needs.space
-	case core.CodeUnsupported:
-		return j.needs.format && !j.ReadOnly
 	case core.CodeStale:
 		return !j.Seen.IsEmpty()
 	default:

@@ -43,9 +43,8 @@ type Ordinary struct {
 	alone   int                // the number of further writes that must have only one job
 
 	// A script that calls TIME needs a snapshot with the owner's clock. An empty transaction then takes the place of the read.
-	usesTime  bool // a script of the latest run has called TIME
-	fetching  bool // the latest request was that transaction
-	fromOwner bool // known is from the owner, although an older release sends no clock
+	usesTime bool // a script of the latest run has called TIME
+	fetching bool // the latest request was that transaction
 }
 
 // NewOrdinary returns the queue of a key in database 0.
@@ -86,7 +85,7 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		}
 		steps, n := q.record(clock, now)
 		switch now = clock(); {
-		case readsFirst && q.needsClock() && !q.fromOwner:
+		case readsFirst && q.needsClock() && q.known.At == 0:
 			q.known = nil
 		case n == 0:
 			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
@@ -191,12 +190,12 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 		if r.Found == nil {
 			return turnPause
 		}
-		q.known, q.fromOwner = r.Found, true
+		q.known = r.Found
 	case q.sent != nil:
 		return q.finishWrite(now, r)
 	case r.Code == core.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
-		q.unconfirmed, q.fromOwner = r.Unconfirmed, false
+		q.unconfirmed = r.Unconfirmed
 	default:
 		return q.failRead(now, q.sentFor, r)
 	}
@@ -210,7 +209,7 @@ func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
 		return q.failRead(now, q.sentFor, r)
 	}
 	q.known, q.fresh = r.Found, q.sentFor
-	q.unconfirmed, q.fromOwner = false, true
+	q.unconfirmed = false
 	return 0
 }
 

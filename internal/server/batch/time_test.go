@@ -36,17 +36,15 @@ func TestScriptGetsTheTimeOfAGuardedKey(t *testing.T) {
 }
 
 func TestScriptGetsTheClockOfTheOwner(t *testing.T) {
-	for owner, want := range map[time.Duration]string{3 * time.Second: "3", 0: "5"} { // an older release sends no clock
-		q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom())
-		q.Add(storeTime())
-		q.Next(atFiveSeconds)
-		q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK})
-		if r, _ := q.Next(atFiveSeconds); len(r.Update.Transaction.Steps) > 0 {
-			t.Fatalf("the script writes %+v without the owner's clock", r.Update.Transaction)
-		}
-		q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK, Found: &types.Snapshot{At: int64(owner)}})
-		if r, _ := q.Next(atFiveSeconds); string(r.Update.Transaction.Steps[0].Value) != want {
-			t.Errorf("with the owner's clock at %v, the script writes %+v; want %s", owner, r.Update.Transaction, want)
-		}
+	q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom())
+	q.Add(storeTime())
+	q.Next(atFiveSeconds)
+	q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK})
+	if r, _ := q.Next(atFiveSeconds); len(r.Update.Transaction.Steps) > 0 {
+		t.Fatalf("the script writes %+v without the owner's clock", r.Update.Transaction)
+	}
+	q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK, Found: &types.Snapshot{At: int64(3 * time.Second)}})
+	if r, _ := q.Next(atFiveSeconds); string(r.Update.Transaction.Steps[0].Value) != "3" {
+		t.Errorf("with the owner's clock at 3 s, the script writes %+v", r.Update.Transaction)
 	}
 }

@@ -73,7 +73,7 @@ func updatedOf(q *core.Request, r core.Result) *dynamov1.UpdateReply {
 	}
 }
 
-// coveredBy returns the encoded context of a result, even an empty one, so that clients can tell it from an older node's reply.
+// coveredBy returns the encoded context of a result, even an empty one.
 func coveredBy(q *core.Request, r *core.Result) []byte {
 	return version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary(make([]byte, 0, usualContextBytes))
 }

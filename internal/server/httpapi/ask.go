@@ -71,10 +71,6 @@ func (s *Server) ask(ctx context.Context, addr, path string, q nodeQuery, limit 
 		Addr: addr, Path: peerPrefix + path, Key: string(q.key.Name()), Header: map[string]string{HeaderRequestID: q.requestID}, Query: query.Encode(),
 	}
 	a, err := s.Peers.Do(ctx, r, limit)
-	if err == nil && a.Status == http.StatusNotFound { // a node of an older release has only the path for clients
-		r.Path = path
-		a, err = s.Peers.Do(ctx, r, limit)
-	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no answer within %v", q.timeout)
@@ -83,9 +79,7 @@ func (s *Server) ask(ctx context.Context, addr, path string, q nodeQuery, limit 
 	case err != nil:
 		return err
 	case a.Status == http.StatusNotFound && path == overviewPath:
-		return errors.New("its console is off, or its release has none")
-	case a.Status == http.StatusNotFound && path == topPath:
-		return errors.New("it runs a release without dynamo top; upgrade it")
+		return errors.New("its console is off")
 	case a.Status != http.StatusOK:
 		return errors.New(cmp.Or(a.Failure().Message, fmt.Sprintf("status %d", a.Status)))
 	}

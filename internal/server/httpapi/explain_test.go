@@ -45,7 +45,7 @@ func (h *holder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 func explainCluster(t *testing.T, n1, n2, n4 *holder) *checkedServer {
 	t.Helper()
 	serve := func(h *holder) string {
-		s := httptest.NewServer(explainServer(h))
+		s := httptest.NewServer(http.HandlerFunc(explainServer(h).ServePeer))
 		t.Cleanup(s.Close)
 		return s.Listener.Addr().String()
 	}

@@ -126,15 +126,6 @@ func TestRefusedGuardedRequests(t *testing.T) {
 	wantStatus(t, w, http.StatusRequestEntityTooLarge)
 }
 
-func TestGuardedValueIsTooLargeForAnOlderMember(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeUnsupported, Outcome: core.NotWritten, LargeValue: true}}
-	w := call(t, f, http.MethodPut, "/v1/guarded/k", "v")
-	wantStatus(t, w, http.StatusRequestEntityTooLarge)
-	if !strings.Contains(w.Body.String(), "upgrade all nodes") {
-		t.Errorf("the answer is %s", w.Body)
-	}
-}
-
 func TestPagesUseConditions(t *testing.T) {
 	s := newServer(withGuardedValue(core.CodeOK, types.Value))
 	s.Origins = []string{shop}

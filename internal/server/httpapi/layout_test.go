@@ -59,7 +59,7 @@ func askLayout(t *testing.T, st core.ClusterStatus, target string) nodestatus.Pr
 func TestLayout(t *testing.T) {
 	there := changing(t, "n3")
 	there.Pulls, there.PullsLeft = 4, 1
-	n3 := httptest.NewServer(newServer(&fake{status: there}))
+	n3 := httptest.NewServer(http.HandlerFunc(newServer(&fake{status: there}).ServePeer))
 	defer n3.Close()
 	st := changing(t, "n1")
 	st.Members[2].Addr = n3.Listener.Addr().String()

@@ -7,8 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// status answers GET /v1/status. With ?all=true it also asks the other members. It ignores unknown parameters, as all
-// releases do.
+// status answers GET /v1/status. With ?all=true it also asks the other members. It ignores unknown parameters.
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	known := r.URL.Query()
 	maps.DeleteFunc(known, func(name string, _ []string) bool { return name != "all" && name != "timeout" })

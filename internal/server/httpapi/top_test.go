@@ -20,9 +20,9 @@ type withoutDisk struct{ rules.Backend }
 func (withoutDisk) StorageStats() storage.Stats { return storage.Stats{} }
 
 func TestTop(t *testing.T) {
-	older := httptest.NewServer(http.NotFoundHandler())
-	defer older.Close()
-	n2 := core.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: older.Listener.Addr().String()}, Status: core.Alive}
+	failing := httptest.NewServer(http.NotFoundHandler())
+	defer failing.Close()
+	n2 := core.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: failing.Listener.Addr().String()}, Status: core.Alive}
 	o := newServer(&fake{status: core.ClusterStatus{Self: "n1", Serving: true, Members: []core.MemberStatus{n2}}}).Options
 	o.Top = top.NewRecorder("n1", withoutDisk{o.Backend})
 	o.Peers = nodehttp.New(nodehttp.Options{})
@@ -38,7 +38,7 @@ func TestTop(t *testing.T) {
 	w := send(t, s, http.MethodGet, "/v1/top?limit=1&timeout=30s")
 	wantStatus(t, w, http.StatusOK)
 	body := w.Body.String()
-	if !strings.Contains(body, `"id":"n2","error":"it runs a release without dynamo top`) || strings.Count(body, "busy") != 3 || strings.Contains(body, "rare") {
+	if !strings.Contains(body, `"id":"n2","error":"status 404`) || strings.Count(body, "busy") != 3 || strings.Contains(body, "rare") {
 		t.Error(body)
 	}
 	for _, query := range []string{"limit=0", "limit=101", "limit=x", "timeout=x", "own=true"} {

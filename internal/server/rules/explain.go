@@ -41,10 +41,6 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 
 // explainGuarded is ExplainTo for guarded keys, whose requests count no replicas.
 func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
-	if r.LargeValue {
-		return fmt.Sprintf("a guarded value can have at most %d bytes while a member may run release 0.8 or older; "+
-			"upgrade all nodes, and start or remove those that are down", core.SmallGuardedBytes)
-	}
 	message := r.Code.Info().Message
 	switch r.Code {
 	case core.CodeTimeout:

@@ -46,14 +46,10 @@ func SetGuardedValue(w *core.GuardedWrite, data []byte, l contract.Lifetime, now
 func IsReadable(v *core.GuardedValue) bool { return v.Type == types.None || v.Type == types.Value }
 
 // AsValue returns the result of a request as clients other than those for Redis get it: a read of a guarded set or map
-// has CodeWrongType, and a value that is too large for an older member has CodeTooLarge.
+// has CodeWrongType.
 func AsValue(q *core.Request, r core.Result) core.Result {
 	if q.Op == core.OpGuardedGet && !q.Options.OnlyExpiry && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
 		r.Code = core.CodeWrongType
-	}
-	if r.LargeValue {
-		// The older members answer with this code too, after which the cache backends of our clients skip the value.
-		r.Code = core.CodeTooLarge
 	}
 	return r
 }

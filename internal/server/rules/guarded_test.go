@@ -128,14 +128,6 @@ func TestExplainGuarded(t *testing.T) {
 	}
 }
 
-func TestLargeValueNamesTheUpgrade(t *testing.T) {
-	put := &core.Request{Op: core.OpGuardedWrite}
-	r := AsValue(put, core.Result{Code: core.CodeUnsupported, Outcome: core.NotWritten, LargeValue: true})
-	if text := Explain(put.Op, r); r.Code != core.CodeTooLarge || !strings.Contains(text, "1048576") || !strings.Contains(text, "upgrade all nodes") {
-		t.Errorf("%v: %s", r.Code, text)
-	}
-}
-
 func TestGuardedRequestsHaveNoOptions(t *testing.T) {
 	limits := Limits{Replicas: func() int { return 3 }, MaxValueBytes: 4 * core.SmallGuardedBytes}
 	for _, o := range []core.Options{

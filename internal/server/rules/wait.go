@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// pollInterval is the time between two reads of a key whose owners cannot send notices, because some are older releases.
+	// pollInterval is the time between two reads of a key while its requests for notices fail.
 	pollInterval = 200 * time.Millisecond
 	// endPause is the least time between two reads of a key whose value is about to expire.
 	endPause = 20 * time.Millisecond

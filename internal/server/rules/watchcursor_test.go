@@ -29,7 +29,7 @@ func TestWatchCursor(t *testing.T) {
 	}
 	const released = "\x01\x01\x01a\x00\x00\x00\x00\x00\x00\x00\x01\x02\x00"
 	if got := encodeWatchCursor(core.Cursor{Sources: c.Sources[:1]}); string(got) != released {
-		t.Errorf("a cursor without exceptions is %q; release 0.4 needs %q", got, released)
+		t.Errorf("a cursor without exceptions is %q; want %q", got, released)
 	}
 	c.Sources = slices.Repeat(c.Sources[1:], ring.MaxReplicas)
 	if _, ok := contract.DecodeCursor(contract.EncodeCursor(encodeWatchCursor(c), ""), ""); !ok {
