@@ -948,7 +948,7 @@ type RangeRequest struct {
 	Quorum QuorumKind `protobuf:"varint,9,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
 	Latest bool       `protobuf:"varint,10,opt,name=latest,proto3" json:"latest,omitempty"`
 	// ConfirmDeletes is for a client that deletes the rows. The page then leaves out a deleted row only when w nodes store its
-	// delete, or the configured number if w is 0. Nodes of release 0.5 and earlier ignore both fields.
+	// delete, or the configured number if w is 0.
 	ConfirmDeletes bool   `protobuf:"varint,11,opt,name=confirm_deletes,json=confirmDeletes,proto3" json:"confirm_deletes,omitempty"`
 	W              uint32 `protobuf:"varint,12,opt,name=w,proto3" json:"w,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1194,7 +1194,7 @@ type WatchRequest struct {
 	Cursor []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Wait is for a Stream, where each request gets one reply. It delays that by up to 5 seconds until there is a change.
 	Wait bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
-	// With a strict quorum, the list of the present rows has what a range with this r has. Release 0.4 ignores both.
+	// With a strict quorum, the list of the present rows has what a range with this r has.
 	R             uint32     `protobuf:"varint,5,opt,name=r,proto3" json:"r,omitempty"`
 	Quorum        QuorumKind `protobuf:"varint,6,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1284,14 +1284,13 @@ type WatchReply struct {
 	Owners  uint32 `protobuf:"varint,4,opt,name=owners,proto3" json:"owners,omitempty"`
 	// Cursor continues after this message.
 	Cursor []byte `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Listed says that this message ends the list of all rows. Progress marks the later messages that are not current. Release
-	// 0.4 sets neither.
+	// Listed says that this message ends the list of all rows. Progress marks the later messages that are not current.
 	Listed   bool `protobuf:"varint,6,opt,name=listed,proto3" json:"listed,omitempty"`
 	Progress bool `protobuf:"varint,7,opt,name=progress,proto3" json:"progress,omitempty"`
 	// Cut_off says that the followed owner reaches no majority of the owners. Another node may have newer rows.
 	CutOff bool `protobuf:"varint,8,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	// Interim_cursor, if it is set, continues after any part of the rows. A watcher that may stop between two rows must replace its
-	// cursor with this one before the first row. Releases up to 0.5 do not set it.
+	// cursor with this one before the first row.
 	InterimCursor []byte `protobuf:"bytes,9,opt,name=interim_cursor,json=interimCursor,proto3" json:"interim_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1457,9 +1456,8 @@ type GetRequest struct {
 	// Seen is a context that the client got for this key. The reply covers at least as much, or the request
 	// fails with REASON_STALE at its timeout.
 	Seen []byte `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
-	// Latest returns only the newest sibling, with a context that covers all of them. Older releases ignore it.
-	Latest bool `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
-	// Wait is ignored by older releases.
+	// Latest returns only the newest sibling, with a context that covers all of them.
+	Latest        bool  `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
 	Wait          *Wait `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1922,7 +1920,7 @@ type KeysRequest struct {
 	// R and quorum have the same meaning as in a GetRequest.
 	R      uint32     `protobuf:"varint,4,opt,name=r,proto3" json:"r,omitempty"`
 	Quorum QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
-	// Values asks for the contents of the keys. Older releases ignore it.
+	// Values asks for the contents of the keys.
 	Values bool `protobuf:"varint,6,opt,name=values,proto3" json:"values,omitempty"`
 	// Latest has the same meaning as in a GetRequest. It needs values.
 	Latest        bool `protobuf:"varint,7,opt,name=latest,proto3" json:"latest,omitempty"`
@@ -2540,9 +2538,9 @@ type FieldsReply struct {
 	Replicas  uint32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	Fallbacks uint32 `protobuf:"varint,4,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
 	Required  uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
-	// Options_applied is always set, except by the releases that ignore blocking_repair and seen.
+	// Options_applied is always set. It confirms blocking_repair and seen.
 	OptionsApplied bool `protobuf:"varint,6,opt,name=options_applied,json=optionsApplied,proto3" json:"options_applied,omitempty"`
-	// Context covers what was read, for the field seen of a later request. Releases before 0.5 send none.
+	// Context covers what was read, for the field seen of a later request.
 	Context       []byte `protobuf:"bytes,7,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2692,11 +2690,11 @@ type UpdateRequest struct {
 	Quorum  QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
 	WriteId []byte     `protobuf:"bytes,6,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
 	// Ttl or expires sets when the whole key expires, in one step with the changes. Without both, the key keeps its
-	// expiry. Older releases ignore them; see Request.ending_update.
+	// expiry.
 	Ttl     uint64 `protobuf:"varint,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Expires int64  `protobuf:"fixed64,8,opt,name=expires,proto3" json:"expires,omitempty"`
 	// Seen is a context that the client got for this key. The changes apply to a state that covers it, or the request fails with
-	// REASON_STALE. Releases before 0.5 ignore it.
+	// REASON_STALE.
 	Seen          []byte `protobuf:"bytes,9,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3631,7 +3629,7 @@ type Requests struct {
 	// Authorization in the HTTP API. Over gRPC, the metadata of the call can have it as well.
 	Authorization string `protobuf:"bytes,2,opt,name=authorization,proto3" json:"authorization,omitempty"`
 	// Cancel has the IDs of watches and waiting reads in earlier messages that the client has given up, at most 4,096. Each
-	// still gets one reply, without further delay. Other IDs are ignored, and nodes of older releases ignore all.
+	// still gets one reply, without further delay. Other IDs are ignored.
 	Cancel        []uint64 `protobuf:"varint,3,rep,packed,name=cancel,proto3" json:"cancel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4024,8 +4022,7 @@ type Request_Keys struct {
 }
 
 type Request_EndingPut struct {
-	// Ending_put is a put with ttl or expires. A node of an older release refuses it. In put it would
-	// ignore these fields, and the value would never expire.
+	// Ending_put is a put with ttl or expires. It has the same effect as put.
 	EndingPut *PutRequest `protobuf:"bytes,9,opt,name=ending_put,json=endingPut,proto3,oneof"`
 }
 
@@ -4038,7 +4035,7 @@ type Request_Update struct {
 }
 
 type Request_GuardedGet struct {
-	// Guarded keys have operations of their own, which a node of an older release refuses.
+	// Guarded keys have operations of their own.
 	GuardedGet *GuardedGetRequest `protobuf:"bytes,14,opt,name=guarded_get,json=guardedGet,proto3,oneof"`
 }
 
@@ -4055,7 +4052,7 @@ type Request_GuardedKeys struct {
 }
 
 type Request_EndingUpdate struct {
-	// Ending_update is an update with ttl or expires, for the same reason as ending_put.
+	// Ending_update is an update with ttl or expires. It has the same effect as update.
 	EndingUpdate *UpdateRequest `protobuf:"bytes,18,opt,name=ending_update,json=endingUpdate,proto3,oneof"`
 }
 
@@ -4145,8 +4142,7 @@ type Replies struct {
 	// close the connection after the last reply. It is only used in connections of frames, since
 	// gRPC has its own signal for this.
 	Leaving bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
-	// Clock is the monotonic time of the node, in nanoseconds. It can only be compared within one stream. It is 0 from
-	// older releases.
+	// Clock is the monotonic time of the node, in nanoseconds. It can only be compared within one stream.
 	Clock         int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

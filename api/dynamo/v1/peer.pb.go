@@ -3298,8 +3298,7 @@ type Applied struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unfilled is the same as in ReadReply. It is set only if the Apply has asked to compare.
 	Unfilled bool `protobuf:"varint,1,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
-	// Rate is how many bytes a second background work may move to or from the sender. It is 0 for the requests of clients, and
-	// from older releases.
+	// Rate is how many bytes a second background work may move to or from the sender. It is 0 for the requests of clients.
 	Rate          int64 `protobuf:"varint,2,opt,name=rate,proto3" json:"rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3543,11 +3542,11 @@ type ReadReply struct {
 	Set   []byte                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`
 	// Replaced answers the write_id of a Read.
 	Replaced bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	// Replaced_dots is a clock with the dots of the replaced versions. Older releases do not send it.
+	// Replaced_dots is a clock with the dots of the replaced versions.
 	ReplacedDots []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
-	// Unfilled says that the sender's disk has not copied the partition yet. Older releases do not send it.
+	// Unfilled says that the sender's disk has not copied the partition yet.
 	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
-	// Comparing says that the sender coordinates an overwrite of the key that may get a second version. Older releases do not send it.
+	// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
 	Comparing bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Same is the known digest of the Read, if the set has it too. The set is then left out.
 	Same uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
@@ -6426,7 +6425,7 @@ type Refused struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Why   Refusal                `protobuf:"varint,1,opt,name=why,proto3,enum=dynamo.v1.Refusal" json:"why,omitempty"`
 	// Attempt is that of a refused Forward, and clock the monotonic time of the node that refuses it, in nanoseconds
-	// since its start. Both are 0 for other requests, and from older releases.
+	// since its start. Both are 0 for other requests.
 	Attempt uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	Clock   int64  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	// Searching is set if the write became late while the node searched for versions that its client has seen.
@@ -6597,7 +6596,7 @@ type GossipState struct {
 	// in nanoseconds, unless a wall clock has gone backwards.
 	DiskStamp uint64 `protobuf:"varint,14,opt,name=disk_stamp,json=diskStamp,proto3" json:"disk_stamp,omitempty"`
 	Remembers uint64 `protobuf:"varint,15,opt,name=remembers,proto3" json:"remembers,omitempty"`
-	// Unverified says that the sender's disk may be an old copy. Releases up to 0.5 never set it, and ignore it.
+	// Unverified says that the sender's disk may be an old copy.
 	Unverified bool `protobuf:"varint,25,opt,name=unverified,proto3" json:"unverified,omitempty"`
 	// The instances of the disks whose data the sender may have taken. Empty unless the sender's disk is provisional.
 	Sources []uint64 `protobuf:"fixed64,27,rep,packed,name=sources,proto3" json:"sources,omitempty"`
@@ -7098,36 +7097,36 @@ type Member struct {
 	// Fill is absent if the member's disk has had nothing to copy since its start.
 	Fill *Fill `protobuf:"bytes,22,opt,name=fill,proto3" json:"fill,omitempty"`
 	// Compared is a digest of the members' disks. The member has compared its partitions with the
-	// other owners since it knows these disks. 0 comes from an older release.
+	// other owners since it knows these disks.
 	Compared uint64 `protobuf:"fixed64,23,opt,name=compared,proto3" json:"compared,omitempty"`
 	// Lacks is the number of guarded keys of which other owners have a newer value. Comparing says
 	// that the member was away, and has not compared all of them since.
 	Lacks     uint64 `protobuf:"varint,24,opt,name=lacks,proto3" json:"lacks,omitempty"`
 	Comparing bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
-	// Disk_hangs says that the member's disk does not answer, so that it counts as dead. Older releases ignore it.
+	// Disk_hangs says that the member's disk does not answer, so that it counts as dead.
 	DiskHangs bool `protobuf:"varint,26,opt,name=disk_hangs,json=diskHangs,proto3" json:"disk_hangs,omitempty"`
 	// It runs in memory, is not filled, finds all voters lost, and reaches all members and seeds.
 	AcceptsLoss bool `protobuf:"varint,30,opt,name=accepts_loss,json=acceptsLoss,proto3" json:"accepts_loss,omitempty"`
-	// Redis_addr is the host:port for clients of Redis, or empty if that is addr. Older releases ignore it and the next two fields.
+	// Redis_addr is the host:port for clients of Redis, or empty if that is addr.
 	RedisAddr string `protobuf:"bytes,27,opt,name=redis_addr,json=redisAddr,proto3" json:"redis_addr,omitempty"`
 	// Redis_readiness says whether Sentinel may name the member: 0 not known, 1 it does not serve, 2 it has no quorum,
 	// 3 only as a last choice, 4 yes.
 	RedisReadiness uint32 `protobuf:"varint,28,opt,name=redis_readiness,json=redisReadiness,proto3" json:"redis_readiness,omitempty"`
-	// Sentinel_used says that a client has used Sentinel at the member; in release 0.7, at any member.
+	// Sentinel_used says that a client has used Sentinel at the member.
 	SentinelUsed bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`
-	// Sentinel_addr is the host:port of the member's Sentinel port, or empty. Release 0.7 ignores it and the next two fields.
+	// Sentinel_addr is the host:port of the member's Sentinel port, or empty.
 	SentinelAddr string `protobuf:"bytes,33,opt,name=sentinel_addr,json=sentinelAddr,proto3" json:"sentinel_addr,omitempty"`
 	// Sentinel_claim is above 0 if the member claims the default master name. The highest claim wins.
 	SentinelClaim uint64 `protobuf:"varint,34,opt,name=sentinel_claim,json=sentinelClaim,proto3" json:"sentinel_claim,omitempty"`
 	// Redis_recovering says that the member has restarted or failed, and has not been ready for a minute since.
 	RedisRecovering bool `protobuf:"varint,35,opt,name=redis_recovering,json=redisRecovering,proto3" json:"redis_recovering,omitempty"`
-	// Disk_full says that the member refuses new data. Older releases ignore it.
+	// Disk_full says that the member refuses new data.
 	DiskFull bool `protobuf:"varint,36,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
-	// Cache_limits has the size limits of the member's databases, such as "2=10GiB". Older releases ignore it.
+	// Cache_limits has the size limits of the member's databases, such as "2=10GiB".
 	CacheLimits string `protobuf:"bytes,37,opt,name=cache_limits,json=cacheLimits,proto3" json:"cache_limits,omitempty"`
-	// Ip is the IP address to which the host name in addr leads, or empty. Older releases ignore it.
+	// Ip is the IP address to which the host name in addr leads, or empty.
 	Ip string `protobuf:"bytes,38,opt,name=ip,proto3" json:"ip,omitempty"`
-	// Redis_database0 is the database that the member gives Redis clients for database 0. Older releases ignore it.
+	// Redis_database0 is the database that the member gives Redis clients for database 0.
 	RedisDatabase0 uint32 `protobuf:"varint,39,opt,name=redis_database0,json=redisDatabase0,proto3" json:"redis_database0,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
