@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -402,6 +403,43 @@ func TestIncorrectRemoval(t *testing.T) {
 	tombstone = s.remove(set, 0, 1, 2)
 	removalChecker{s.w.facts}.checkRemovedEntries(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
 	s.expect("forgetting") // the tombstone's own entry
+}
+
+// n1 has missed a change of a TTL, and then executes a delete that has seen this change. It keeps its own expiry version, which the
+// other owners have replaced.
+func TestOwnersKeepDifferentExpiries(t *testing.T) {
+	s := newStory(t)
+	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	expire := version.Write{Tombstone: true, Kind: version.Expiry, Life: version.OwnLife + 1, Expires: 1}
+	outdated, _ := version.Siblings{}.Put(version.Clock{}, actor, expire)
+	changed, _ := outdated.Put(outdated.Clock, actor, expire)
+	actor.Epoch.Seq++
+	deleted, _ := outdated.Put(changed.Clock, actor, version.Write{Tombstone: true})
+	atWriter := expiry.KeepExpiries(deleted, outdated)
+	atOthers, err := version.Merge(changed, atWriter)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct {
+		replicas    []version.Siblings
+		antiEntropy time.Duration
+		want        bool
+	}{
+		"different expiries":        {[]version.Siblings{atWriter, atOthers, atOthers}, 0, true},
+		"with anti-entropy":         {[]version.Siblings{atWriter, atOthers, atOthers}, time.Minute, false},
+		"equal expiries":            {[]version.Siblings{atWriter, atWriter, atWriter}, 0, false},
+		"a node without the key":    {[]version.Siblings{{}, atWriter, atWriter}, 0, false},
+		"a node without the delete": {[]version.Siblings{outdated, atWriter, atWriter}, 0, false},
+	} {
+		s.w.plan.AntiEntropy = c.antiEntropy
+		for i, set := range c.replicas {
+			s.w.nodes[i].latest[0] = set
+		}
+		if got := s.w.mayStayDifferent(s.k); got != c.want {
+			t.Errorf("%s: mayStayDifferent returns %v", name, got)
+		}
+	}
 }
 
 // An owner loses its disk between its last answer in a round and the removal.

@@ -74,11 +74,29 @@ func (w *world) checkRemovalRounds() {
 	const pause = time.Minute // of the searches, if a member did not answer just before
 	w.runUntil(w.now + w.plan.removalTime() + pause)
 	for _, o := range equal {
-		if o.write.outcome == audit.Done && (w.plan.AntiEntropy > 0 || !w.keepsRemovedLife(o.key)) {
+		if o.write.outcome == audit.Done && !w.mayStayDifferent(o.key) {
 			w.emit(longEqual{o.key, o.write.tombstone})
 		}
 	}
 	w.writeAll(true, func(e ending) (write, remove bool) { return e == endRecreated, false })
+}
+
+// mayStayDifferent reports whether the owners of a key may differ for good, although all have stored the same write.
+func (w *facts) mayStayDifferent(k *keyHistory) bool {
+	return w.plan.AntiEntropy == 0 && (w.keepsRemovedLife(k) || w.hasDifferentExpiries(k))
+}
+
+// hasDifferentExpiries reports whether the nodes that store a key have different expiry versions. A write keeps those of the owner
+// that executes it. If that owner has missed a change of the TTL, the others refuse its version, which they have replaced.
+func (w *facts) hasDifferentExpiries(k *keyHistory) bool {
+	var expiries []version.Clock
+	for p := range w.members() {
+		if set := p.latest[k.index]; !set.IsEmpty() {
+			versions := slices.DeleteFunc(slices.Clone(set.Versions), func(v version.Version) bool { return v.Kind != version.Expiry })
+			expiries = append(expiries, version.DotsOf(versions))
+		}
+	}
+	return len(slices.CompactFunc(expiries, version.Clock.Equal)) > 1
 }
 
 // keepsRemovedLife reports whether a node has missed the removal of hidden lives. A write keeps their expiries, so it does not make
