@@ -65,6 +65,24 @@ func (r *request) patience(now core.Now, n id.Node) time.Duration {
 	return work + trips
 }
 
+// waitsForNeededOwner reports whether the request still waits for a slow proposer without which the key has no majority, and then
+// pings it.
+func (r *request) waitsForNeededOwner(now core.Now, out *core.Out) bool {
+	m := r.m
+	until := r.askedAt + min(m.config.PeerTimeout, (r.Deadline-r.askedAt)/2) // the message may be lost, so time must remain for a repeat
+	if len(r.asked) == 0 || now.Mono >= until {
+		return false
+	}
+	proposer := r.asked[len(r.asked)-1]
+	if !m.isAlive(proposer) || m.hasNearMajority(r.partition, proposer, core.Never) {
+		return false
+	}
+	// A second proposer would wait for the same slow disks. The two would then outbid each other, and each try needs further syncs.
+	m.contact(proposer).ping(now, r.key, out)
+	m.wakeAt(&r.ticket, until)
+	return true
+}
+
 // hasNearMajority reports whether a majority of a partition's owners is within a round trip of this node, not counting one peer.
 func (m *Machine) hasNearMajority(p ring.Partition, except id.Node, trip time.Duration) bool {
 	owners := m.ownersOf(p)

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -71,4 +72,39 @@ func TestRequestsLeaveASilentProposer(t *testing.T) {
 	c.run("d"+others, maxPatience*9/10)
 	// The first read pings the proposer after maxPatience.
 	c.wantPause(others, maxPatience/10+peerTimeout+minPatience)
+}
+
+// forwardWithoutThird lets d forward a create while the third owner is dead, so that each round needs the first one.
+func (c *cluster) forwardWithoutThird() (x *reply, living string) {
+	x, first, second, third := c.forward()
+	living = "d" + first + second
+	for _, name := range each(living) {
+		c.judge(name, third, core.Dead)
+	}
+	return x, living
+}
+
+// The disks of the two living owners need longer for a promise than a request usually waits.
+func leaveNeededOwner(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, living := c.forwardWithoutThird()
+	c.runWith(living, (minPatience+peerTimeout)/2, without[*core.Prepared](living))
+	c.run(living, time.Second)
+	var conflicts uint64
+	for _, name := range each(living) {
+		conflicts += c.nodes[name].counters.Conflicts
+	}
+	if !x.won() || conflicts > 0 {
+		return fmt.Sprintf("a write ends with %v after its proposers have outbid each other %d times", x.Code, conflicts)
+	}
+	return ""
+}
+
+func TestRequestForANeededOwnerIsRepeated(t *testing.T) {
+	c := newCluster(t, "abc")
+	x, living := c.forwardWithoutThird()
+	c.Queue = nil
+	if c.run(living, peerTimeout+minPatience); !x.won() {
+		t.Errorf("a write whose first message is lost has the code %v", x.Code)
+	}
 }

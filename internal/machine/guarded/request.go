@@ -36,7 +36,8 @@ type request struct {
 	clock     time.Duration // the wall time at which Mono was 0, when its expiry was computed
 	began     time.Duration // Mono
 
-	asked   []id.Node // since the latest pause; the last one has not answered yet
+	asked   []id.Node     // since the latest pause; the last one has not answered yet
+	askedAt time.Duration // Mono at which the last one was asked
 	pauses  int
 	refusal core.Code // the most telling one of the nodes that were asked
 	// sent counts the messages to other nodes that may have arrived, and proposed says that this node has asked the owners
@@ -191,6 +192,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 		r.triedHere = true
 	}
 	r.asked = append(r.asked, to)
+	r.askedAt = now.Mono
 	if to == m.config.Self {
 		m.wakeAt(&r.ticket, r.Deadline)
 		m.propose(now, &proposal{Propose: r.message(), start: m.config.Start, deadline: r.Deadline, request: r, tentative: tentative}, out)
@@ -429,7 +431,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 	case now.Mono >= r.Deadline:
 		r.end(now, core.CodeTimeout, nil, out)
 		return
-	case r.keepsWaiting(now, out):
+	case r.keepsWaiting(now, out), r.waitsForNeededOwner(now, out):
 		return
 	case len(r.asked) > 0:
 		c := r.m.contact(r.asked[len(r.asked)-1])

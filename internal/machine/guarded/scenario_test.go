@@ -84,6 +84,8 @@ func scenarios() []coretest.Scenario {
 		{Name: "background-competes", Bug: "background-competes", Run: backgroundCompetes},
 		{Name: "pause-below-round", Bug: "pause-below-round", Run: pauseBelowRound},
 		{Name: "wait-for-distant-owner", Bug: "wait-for-distant-owner", Run: waitForDistantOwner},
+		{Name: "leave-needed-owner", Bug: "leave-needed-owner", Run: leaveNeededOwner},
+		{Name: "waitlist-keeps-first", Bug: "waitlist-keeps-first", Run: waitlistKeepsFirst},
 	}
 }
 

@@ -24,6 +24,7 @@ type place struct {
 	attempt uint64
 	since   time.Duration // Mono; when its oldest transaction began
 	until   time.Duration // Mono; its node may have failed if it has not asked again by then
+	hasTurn bool          // the attempt has been told that its turn has come
 }
 
 // join adds an attempt or renews its place, and reports whether that is the first one.
@@ -31,9 +32,9 @@ func (l *waitlist) join(attempt uint64, since, until time.Duration) bool {
 	i := slices.IndexFunc(l.places, func(p place) bool { return p.attempt == attempt })
 	if i < 0 {
 		// In the order of arrival, a node whose transactions need several turns would wait for all other nodes before each turn.
-		// The first attempt keeps its place, because it may have been told that its turn has come.
+		// An attempt that has its turn keeps its place, because it is about to reserve the key.
 		i = len(l.places)
-		for i > 1 && l.places[i-1].since > since {
+		for i > 0 && !l.places[i-1].hasTurn && l.places[i-1].since > since {
 			i--
 		}
 		l.places = slices.Insert(l.places, i, place{attempt: attempt, since: since})
@@ -64,6 +65,7 @@ func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
 	isFirst := b.list.join(p.Step.ID, now.Mono-age, now.Mono+b.patience(false))
 	b.list.busy = b.list.busy && b.isReserved(now)
 	if isFirst && !b.list.busy {
+		b.list.places[0].hasTurn = true
 		return false
 	}
 	b.add(now, p)

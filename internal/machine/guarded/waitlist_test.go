@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -133,4 +134,18 @@ func TestOlderTransactionGetsTheNextTurn(t *testing.T) {
 	if older.Code == 0 || younger.Code != 0 {
 		t.Errorf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
 	}
+}
+
+// An old transaction joins the list during a turn, when a younger one is already the first that waits.
+func waitlistKeepsFirst(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.sendStep(core.WaitStep, 1, 0)
+	c.sendStep(core.ReadStep, 1, 1)
+	younger, older := c.sendStep(core.WaitStep, 2, 1), c.sendStep(core.WaitStep, 3, 10)
+	c.sendStep(core.ReleaseStep, 1, 0)
+	c.run("abc", transactionPatience/2)
+	if older.Code == 0 || younger.Code != 0 {
+		return fmt.Sprintf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
+	}
+	return ""
 }

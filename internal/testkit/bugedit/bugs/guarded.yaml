@@ -341,6 +341,19 @@
     - in: machine/guarded.Machine.hasNearMajority
       start: return false
 
+- name: leave-needed-owner
+  mistake: A request soon leaves a slow proposer, although each other proposer needs the vote of that node.
+  edits:
+    - in: machine/guarded.request.waitsForNeededOwner
+      start: return false
+
+- name: waitlist-keeps-first
+  mistake: The first attempt on a waitlist stays ahead of older transactions, although its turn has not come.
+  edits:
+    - in: machine/guarded.waitlist.join
+      condition: i > 0
+      code: i > 1
+
 - name: cache-forgets-outcome
   mistake: A cache keeps an outcome only until the limit of the proposal, and not until the deadline of its request.
   edits:
