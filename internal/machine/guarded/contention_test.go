@@ -79,6 +79,37 @@ func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 	}
 }
 
+// The attempt is interrupted while its hold waits for slow disks, and then releases the key.
+func releaseOvertakes(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.HoldStep)
+	hold := x.send(0)
+	x.answer(core.Result{})
+	release := x.send(0)
+	c.run("abc", transactionPatience/2)
+	if !hold.won() || !release.won() {
+		t.Fatalf("the hold ends with %v, and the release with %v", hold.Code, release.Code)
+	}
+	if c.stored("a", "x").hold != nil {
+		return "the key is held after its release"
+	}
+	return ""
+}
+
+// Attempt 2 is interrupted while its read waits for the reservation of attempt 1.
+func TestInterruptedReadLeavesNoReservation(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.sendStep(core.ReadStep, 1, 5)
+	c.sendStep(core.ReadStep, 2, 1)
+	c.sendStep(core.ReleaseStep, 2, 0)
+	c.sendStep(core.ReleaseStep, 1, 0)
+	c.run("abc", transactionPatience/2)
+	write := c.create("a", "x")
+	if c.Deliver(among("abc")); !write.won() {
+		t.Errorf("after both releases, a write has the code %v", write.Code)
+	}
+}
+
 // The writes that wait for a reservation take all places of the node's limiter.
 func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 	c := newCluster(t, "abc")

@@ -18,6 +18,7 @@
 //	transaction.go  the stamp, the hold and the receipts in a state
 //	blocked.go      requests that wait for a hold or a reservation
 //	waitlist.go     the order in which competing transactions reserve a key
+//	release.go      a release waits for the earlier requests of its attempt
 //	recovery.go     ends the holds and receipts that a transaction has left
 //	lifetime.go     when a value with a TTL expires
 //	acceptor.go     the votes of an owner

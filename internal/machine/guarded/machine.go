@@ -82,6 +82,8 @@ type Machine struct {
 	answers []ownAnswer         // that they get at the end of this step
 	usual   usualTime
 	owners  []id.Node // memory for ownersOf
+	// openSteps counts the requests of transactions that may still hold or reserve a key.
+	openSteps map[attemptAt]int
 	// This shard asks the members to agree on format until the Mono formatTill.
 	format     core.Format
 	formatTill time.Duration
@@ -126,7 +128,7 @@ func New(c Config, store core.Store, space Space, cache Cache, pool *admission.S
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
-		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
+		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, openSteps: map[attemptAt]int{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
 		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),

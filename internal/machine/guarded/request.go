@@ -106,6 +106,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			}
 			r.checks = r.probablyLoses(now, out)
 		}
+		r.countStep(1)
 		r.admit(now, out)
 	}
 	m.endStep(now, out)
@@ -254,7 +255,7 @@ func (r *request) obstacle(now core.Now) core.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
 		return core.CodeNoMajority
-	case r.awaitsFormat():
+	case r.awaitsFormat(), r.wouldOvertake():
 		return core.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK
@@ -458,6 +459,7 @@ func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, ou
 func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out) {
 	invariant.Check(r.m.clients > 0, "a client gets one answer")
 	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
+	r.countStep(-1)
 	if m.clients--; r.Op.IsWrite() {
 		key := string(r.key.Data())
 		if m.open[key] = slices.DeleteFunc(m.open[key], func(serial uint64) bool { return serial == r.serial }); len(m.open[key]) == 0 {

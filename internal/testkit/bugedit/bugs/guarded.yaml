@@ -354,6 +354,12 @@
       condition: i > 0
       code: i > 1
 
+- name: release-overtakes
+  mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
+  edits:
+    - in: machine/guarded.request.wouldOvertake
+      start: return false
+
 - name: cache-forgets-outcome
   mistake: A cache keeps an outcome only until the limit of the proposal, and not until the deadline of its request.
   edits:
