@@ -159,8 +159,7 @@ func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
 func (m *Machine) describe(now core.Now, r *record) *core.Prepared {
 	return &core.Prepared{
 		Disk: m.view.Acceptor, Granted: true, Promised: r.promised, Accepted: r.accepted, State: r.state,
-		Age: m.ageOf(now, r), Lived: m.lived(now, r),
-		Full: !m.space.HasSpace() && m.view.Agreed >= core.FormatFullOwners,
+		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(),
 	}
 }
 
@@ -214,7 +213,7 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
 		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, buffer: r.buffer, indexed: r.indexed,
 	}
-	if !head.value.Exists() && m.hasIndexes() {
+	if !head.value.Exists() {
 		// The due index has the entry at keepOutcomes after born in each release, so a state that may go earlier is born earlier.
 		deleted, _ := decodeState(s.State)
 		r.ages, r.born = true, m.clockAt(now).Run+deleted.keep()-keepOutcomes
@@ -313,7 +312,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	ranges, limit := m.planScan(e.Partition, q)
 	answer.Through = m.records.scanRanges(ranges, limit, out, func(key core.GuardedKey, r record) {
-		pending := r.promised > r.accepted && m.view.Agreed >= core.FormatOpenPromises
+		pending := r.promised > r.accepted
 		isBlank := r.accepted == 0 && !pending
 		if isBlank || r.since != t.since && !salvages {
 			return

@@ -123,8 +123,6 @@ func (m *Machine) currentCacheState() core.CacheState {
 		return core.CacheCounting
 	case m.view.Guard == nil: // there are no guarded keys yet
 		return core.CacheActive
-	case m.view.Agreed < core.FormatEvictions:
-		return core.CacheUpgrading
 	case m.isCatchingUp():
 		return core.CacheCatchingUp
 	case len(m.cacheIndexer.left) > 0:
@@ -146,7 +144,7 @@ func (m *Machine) isBehind(p ring.Partition) bool {
 
 // keepFor returns for how long the owners must keep the outcome of a write.
 func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
-	if m.evictorOf(p.Key.Database()) == nil || m.view.Agreed < core.FormatShortTombstones {
+	if m.evictorOf(p.Key.Database()) == nil {
 		return keepOutcomes
 	}
 	// A cache replaces its keys within seconds, and would consist of tombstones. No copy of the write begins after the deadline of its

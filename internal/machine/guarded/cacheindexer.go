@@ -66,8 +66,7 @@ func (b *cacheIndexer) plan(now core.Now, out *core.Out) {
 // wantedTally returns an empty tally for a partition, or nil if the partition should have no index.
 func (b *cacheIndexer) wantedTally(p ring.Partition, out *core.Out) *tally {
 	m := b.m
-	if m.cacheIndex.limited == 0 || m.view.Agreed < core.FormatEvictions {
-		// Until the format is agreed, an older release may use this disk again. It would change records without the index.
+	if m.cacheIndex.limited == 0 {
 		return nil
 	}
 	t, votes := m.tenure(p, out)

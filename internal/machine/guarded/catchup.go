@@ -173,10 +173,6 @@ func (c *catchUp) question() *core.Scan {
 		q.Limit.Keys = repairKeys
 	}
 	q.ListOptions = q.Bounded()
-	if !c.m.hasIndexes() {
-		c.left = differences{toRead: wholePartition()}
-		return q
-	}
 	if c.left.isEmpty() {
 		c.left = differences{toDivide: wholePartition()}
 	}

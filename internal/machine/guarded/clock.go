@@ -33,15 +33,10 @@ type clockWrite struct{ batch, number uint64 }
 
 func (m *Machine) clockAt(now core.Now) core.VoteClock { return m.view.Votes.After(now.Steady()) }
 
-// storesClock reports whether the clock is written. The doctor of older releases would take its record for damage.
-func (m *Machine) storesClock() bool {
-	return m.view.Agreed >= core.FormatVoteNumbers && m.view.MayVoteOnGuardedKeys()
-}
-
 // saveClock adds the clock to the present batch, once.
 func (m *Machine) saveClock(now core.Now, out *core.Out) {
 	c := &m.clock
-	if n := len(c.pending); !m.storesClock() || n > 0 && c.pending[n-1].batch == m.records.batch {
+	if n := len(c.pending); !m.view.MayVoteOnGuardedKeys() || n > 0 && c.pending[n-1].batch == m.records.batch {
 		return
 	}
 	at := m.clockAt(now)
@@ -82,7 +77,7 @@ func (m *Machine) nextClockStep() time.Duration {
 	if len(m.clock.heard) > 0 {
 		at = m.clock.reportAt
 	}
-	if m.config.Shard == 0 && m.storesClock() {
+	if m.config.Shard == 0 && m.view.MayVoteOnGuardedKeys() {
 		at = min(at, m.clock.saveAt)
 	}
 	return at

@@ -61,10 +61,10 @@ func (m *Machine) isSilent(n id.Node) bool { return m.contacts[n] != nil && m.co
 
 func (c *contact) awaitsPing() bool { return c.id != 0 }
 
-// knowsClock reports whether the peer's clock was read lately. The reading of an older release is empty.
+// knowsClock reports whether the peer's clock was read lately.
 func (c *contact) knowsClock(now core.Now) bool { return now.Mono-c.clock.At <= remoteclock.MaxAge }
 
-// ping sends a read whose time is over, unless one is under way. Older releases execute it.
+// ping sends a read whose time is over, unless one is under way.
 func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 	m := c.m
 	peer, member := m.view.Peer(c.node)
@@ -98,7 +98,7 @@ func (c *contact) hear(now core.Now, e *core.Envelope) {
 // hearProposer reads the peer's clock.
 func (c *contact) hearProposer(now core.Now, a *core.Proposed) {
 	reading := remoteclock.Reading{At: now.Mono, Remote: a.Clock}
-	if a.Start == c.start && a.Clock != 0 {
+	if a.Start == c.start {
 		reading = c.clock.Or(reading)
 	}
 	c.start, c.clock = a.Start, reading

@@ -152,34 +152,6 @@ func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 	}
 }
 
-func TestLargeTransactionAsksForItsFormat(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) {
-		v.Agreed = core.FormatLargeTransactions - 1
-		v.Possible = core.FormatLargeTransactions
-	})
-	read := c.beginLarge(incrementAll).send(0)
-	c.run("abc", time.Second)
-	if read.Code != 0 || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatLargeTransactions {
-		t.Errorf("the transaction does not ask and wait for the agreement: %v", read.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLargeTransactions })
-	if c.await(read).Code != core.CodeNotFound {
-		t.Errorf("after the agreement its read ends with %v", read.Code)
-	}
-}
-
-// A member runs release 0.6, which could not read the holds and the receipt.
-func largeBeforeFormat(t *testing.T) string {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLargeTransactions - 1 })
-	if r := c.beginLarge(incrementAll).finish(); r.Code != core.CodeUnsupported {
-		return fmt.Sprintf("a large transaction ends with %v", r.Code)
-	}
-	c.begin(incrementBoth).finish()
-	return c.mustHave("1", "1")
-}
-
 // A token moves from y to x between the reads of these keys, which are not among the first requests of a phase.
 func firstKeysChecked(t *testing.T) string {
 	c := newCluster(t, "abc")

@@ -108,9 +108,6 @@ func (s *dueSweeper) handleEntry(now core.Now, entry []byte, out *core.Out) int 
 
 // dueRanges returns the rest of the entries of the present partition for which it is this node's turn.
 func (s *dueSweeper) dueRanges(now core.Now) (ranges []core.KeyRange) {
-	if !s.m.hasIndexes() {
-		return nil
-	}
 	add := func(kind core.GuardedDueKind, clock time.Duration) {
 		from := core.GuardedDueKey(s.partition, kind, 0, core.GuardedKey{})
 		to := core.GuardedDueKey(s.partition, kind, int64(clock-s.turn()-dueStep), core.GuardedKey{})

@@ -132,20 +132,6 @@ func TestIndexFollowsTheSetting(t *testing.T) {
 	c.wantItems(keys + added)
 }
 
-func TestNoIndexWhileOlderReleasesMayRun(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.database = testCache
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatEvictions - 1 })
-	c.restartWithLimit("a", 1<<20)
-	c.putItems(3)
-	if c.wantItems(0); c.nodes["a"].TakeCacheReport().State != core.CacheUpgrading {
-		t.Error("the report does not say that the limit waits for the upgrade")
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatEvictions })
-	c.run("abc", time.Second)
-	c.wantItems(3)
-}
-
 func TestIndexFollowsThePartition(t *testing.T) {
 	c := newCache(t)
 	c.putItems(3)
@@ -227,17 +213,12 @@ func TestYoungKeysAreSpared(t *testing.T) {
 }
 
 func TestTombstonesOfCacheAreErasedSoon(t *testing.T) {
-	for format, want := range map[core.Format]uint64{core.FormatShortTombstones: 0, core.FormatShortTombstones - 1: 1} {
-		c := newCache(t)
-		for _, name := range each("abc") {
-			c.setView(name, func(v *core.View) { v.Agreed = format })
-		}
-		c.putItems(1)
-		c.evictOnce("abc")
-		c.sweepOften()
-		if c.run("abc", soonErased); c.usage("a").Tombstones != want {
-			t.Errorf("with format %d the cache has %+v", format, c.usage("a"))
-		}
+	c := newCache(t)
+	c.putItems(1)
+	c.evictOnce("abc")
+	c.sweepOften()
+	if c.run("abc", soonErased); c.usage("a").Tombstones != 0 {
+		t.Errorf("the cache has %+v", c.usage("a"))
 	}
 }
 

@@ -5,9 +5,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// A request that only sets the expiry of a key writes the value again, on the condition that its version is unchanged. So
-// proposers of all releases can execute it. Its first try guesses the value. Without a guess it names the version 0, so it fails,
-// and the answer has the value.
+// A request that only sets the expiry of a key writes the value again, on the condition that its version is unchanged. Its
+// first try guesses the value. Without a guess it names the version 0, so it fails, and the answer has the value.
 
 // maxExpiryTries limits these tries. A write that has lost twice gets a turn, so it rarely needs more than four.
 const maxExpiryTries = 16

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// From core.FormatGuardedIndexes on, an owner derives two indexes from its records, and updates them in the batch of each change:
+// An owner derives two indexes from its records, and updates them in the batch of each change:
 //
 //   - A hash tree of each partition lets catch-up find the keys that differ (differences.go). It covers the key and the version of each
 //     value, because the rest of a record differs between owners.
@@ -49,7 +49,7 @@ func (r *record) index() indexed {
 	var due dueTime
 	switch {
 	case r.accepted == 0:
-	case !v.Exists() && !r.ages: // an older release has stored the delete
+	case !v.Exists() && !r.ages: // release 0.7 or older has stored the delete
 		due = dueTime{core.GuardedDueDeleted, 0}
 	case !v.Exists():
 		due = dueTime{core.GuardedDueDeleted, r.born + keepOutcomes}
@@ -96,16 +96,11 @@ func (m *Machine) newForest(store core.Store) *forest.Forest {
 	}, store)
 }
 
-// hasIndexes reports whether this node keeps the indexes. An older release would change the records without them.
-func (m *Machine) hasIndexes() bool {
-	return m.view.Guard != nil && m.view.Agreed >= core.FormatGuardedIndexes
-}
-
 // planTrees asks for a tree of each partition that the guard gives to this disk.
 func (m *Machine) planTrees() {
 	if g := m.view.Guard; g != nil {
 		self := decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
-		m.trees.SetPartitions(g.Partitions(), m.view.Agreed, func(p ring.Partition) bool { return m.hasIndexes() && g.Owns(self, p) })
+		m.trees.SetPartitions(g.Partitions(), core.FormatNewest, func(p ring.Partition) bool { return g.Owns(self, p) })
 	}
 }
 
@@ -131,7 +126,7 @@ func (m *Machine) updateIndexes(key core.GuardedKey, before, after indexed, out 
 	if before.version != after.version {
 		m.trees.Update(key.Data(), out, func() (_, _ merkle.Hash) { return before.hash(key), after.hash(key) })
 	}
-	if before.due != after.due && m.hasIndexes() {
+	if before.due != after.due {
 		m.moveEntry(key, before.due, after.due, out)
 	}
 }

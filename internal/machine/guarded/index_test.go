@@ -170,21 +170,32 @@ func TestExpiryReadsWhatIsDue(t *testing.T) {
 	})
 }
 
-func TestIndexesAreBuiltAfterAnUpgrade(t *testing.T) {
-	c := newCluster(t, "abc")
-	agree := func(f core.Format) {
-		for _, name := range each("abc") {
-			c.setView(name, func(v *core.View) { v.Agreed = f })
+// removeIndexes makes the disk of a node look like one of release 0.7: it has no indexes, and its deleted keys have no age.
+func (c *cluster) removeIndexes(name id.Node) {
+	disk, out := c.nodes[name].store, &core.Out{Sync: true}
+	_, err := disk.Scan([]byte{0}, []byte{0xff}, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, stored []byte) bool {
+		if core.IsGuardedIndexKey(key) {
+			out.Writes = append(out.Writes, core.Write{Key: key, Delete: true})
+		} else if r, _ := decodeRecord(stored); core.IsGuardedKey(key) && !valueIn(r.state).Exists() {
+			head := appendNumbers(nil, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
+			out.Writes = append(out.Writes, core.Write{Key: key, Value: append(head, r.state...)})
 		}
+		return true
+	})
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	agree(core.FormatGuardedIndexes - 1)
+	disk.Execute(out)
+}
+
+func TestIndexesAreBuiltOnOldDisks(t *testing.T) {
+	c := newCluster(t, "abc")
 	c.setMany("abc", "old", 600, value("x"))
 	c.setGarbage()
-	c.crashOwners()
-	if c.run("abc", time.Second); c.countRecords("a", core.IsGuardedIndexKey) != 0 {
-		t.Fatal("a has records that release 0.7 does not know")
+	for _, name := range each("abc") {
+		c.removeIndexes(name)
 	}
-	agree(core.FormatGuardedIndexes)
+	c.crashOwners()
 	c.step("a", c.nodes["a"].Tick)
 	c.setMany("abc", "old", 100, value("y")) // on both sides of the cursor of a
 	c.requireCleanedUp(600)

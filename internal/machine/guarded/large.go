@@ -47,7 +47,7 @@ func bytesIn(answer core.Message) (bytes int) {
 
 // announce tells the sender of a request that the answer waits for the transfer of so many bytes, if that is large.
 func (m *Machine) announce(now core.Now, e *core.Envelope, bytes int, out *core.Out) {
-	if isLarge(bytes) && e.From != m.config.Self && m.view.Agreed >= core.FormatLargeValues {
+	if isLarge(bytes) && e.From != m.config.Self {
 		m.reply(now, e, &core.Postponed{Bytes: min(bytes, core.MaxGuardedStateBytes)}, 0, out)
 	}
 }

@@ -40,26 +40,6 @@ func inFlight[M core.Message](c *cluster) int {
 	})
 }
 
-func TestLargeValueNeedsItsFormat(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed, v.Possible = core.FormatLargeValues-1, core.FormatLargeValues-1 })
-	if x := c.create("a", largeData()); x.Code != core.CodeUnsupported || !x.LargeValue || len(c.Queue) > 0 {
-		t.Errorf("with an older member, a write ends with %v after %d messages", x.Code, len(c.Queue))
-	}
-	c.set("abc", value(largeData()[1:]))
-
-	c.setView("a", func(v *core.View) { v.Possible = core.FormatNewest })
-	x := c.write("a", core.GuardedWrite{Value: value(largeData())})
-	c.run("abc", 100*time.Millisecond)
-	if needs := c.nodes["a"].NeedsFormat(c.Time()); x.Code != 0 || needs != core.FormatLargeValues {
-		t.Errorf("before the agreement, a write ends with %v and asks for the format %d", x.Code, needs)
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatNewest })
-	if c.run("abc", time.Second); !x.won() || c.read("bc") != largeData() {
-		t.Errorf("after the agreement, the write ends with %v", x.Code)
-	}
-}
-
 func TestForwardedReadWaitsForALargeAnswer(t *testing.T) {
 	c, first, _, _ := newLedCluster(t)
 	c.set(first+"abc", value(largeData()))

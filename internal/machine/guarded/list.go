@@ -121,7 +121,7 @@ func (l *listing) settleFew(now core.Now, out *core.Out) {
 // askForGuard asks for the first guard. Only the first datacentre decides on it, and hears of the need by a read of any key.
 func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 	m.need(now, 1)
-	if l := m.view.ReadLayout(); l != nil && len(m.view.OtherDatacentres) > 0 && m.view.Agreed >= core.FormatGuarded {
+	if l := m.view.ReadLayout(); l != nil && len(m.view.OtherDatacentres) > 0 {
 		read := &core.Propose{Key: core.NewGuardedKey(core.DefaultDatabase, core.NewKey("-"))}
 		p := l.At(read.Key.Position())
 		for _, n := range m.view.OtherDatacentres[0].Layouts.Newest().Owners(p) {

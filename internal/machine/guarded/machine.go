@@ -84,9 +84,6 @@ type Machine struct {
 	owners  []id.Node // memory for ownersOf
 	// openSteps counts the requests of transactions that may still hold or reserve a key.
 	openSteps map[attemptAt]int
-	// This shard asks the members to agree on format until the Mono formatTill.
-	format     core.Format
-	formatTill time.Duration
 
 	// The proposer.
 	rounds    map[string]*rounds             // by store key
@@ -161,15 +158,10 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	m.updateContacts(before)
 	m.cacheIndex.changed = true // the report says which partitions have a majority
 	sameOwners := v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor
-	if !sameOwners || v.Agreed != before.Agreed {
-		m.planTrees()
-	}
 	if sameOwners {
-		if v.Agreed != before.Agreed {
-			m.cacheIndexer.plan(now, out)
-		}
 		return
 	}
+	m.planTrees()
 	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
 		for _, key := range m.records.damaged {
 			m.records.put(key, nil, out)
@@ -333,14 +325,6 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 		r.Needs = m.needs
 	}
 	return r
-}
-
-// NeedsFormat returns the format that a request waits for, or 0.
-func (m *Machine) NeedsFormat(now core.Now) core.Format {
-	if now.Mono < m.formatTill && m.view.Agreed < m.format {
-		return m.format
-	}
-	return 0
 }
 
 // Count adds the counters since the start.

@@ -8,8 +8,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func TestWaitingWritesShareARound(t *testing.T) {
@@ -278,36 +276,6 @@ func TestWriteKeepsTheAge(t *testing.T) {
 	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
 	if c.Deliver(among("de")); !r.won() || string(r.Guarded.Data) != "y" || r.Guarded.Left != 4*time.Second {
 		t.Errorf("after 6 of 10 seconds a read returns %v and %+v", r.Code, r.Guarded)
-	}
-}
-
-func TestTTLNeedsTheFormat(t *testing.T) {
-	c := newCluster(t, "abc")
-	for _, name := range each(names) {
-		c.setView(name, func(v *core.View) { v.Agreed = core.FormatGuarded })
-	}
-	c.setLasting(time.Minute)
-	stored, _ := c.nodes["b"].store.Get(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
-	if r, _ := decodeRecord(stored); r.ages || r.state[0] != formatVersion || c.nodes["b"].store.Len() != 1 {
-		t.Errorf("b has %d records, and the key has %+v; older releases cannot read that", c.nodes["b"].store.Len(), r)
-	}
-}
-
-func TestSortedSetNeedsTheFormat(t *testing.T) {
-	c := newCluster(t, "abc")
-	w := core.GuardedWrite{Value: core.GuardedValue{Type: types.Map, Data: sortedset.Encode([]sortedset.Member{{Score: 1}})}}
-	c.setView("a", func(v *core.View) { v.Agreed, v.Possible = core.FormatDifferences, core.FormatDifferences })
-	if r := c.write("a", w); r.Code != core.CodeUnsupported {
-		t.Errorf("the write ends with %v beside an older release", r.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Possible = core.FormatSortedSets })
-	r := c.write("a", w)
-	if c.run("abc", time.Second); r.won() || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatSortedSets {
-		t.Errorf("the write does not ask and wait for the agreement: %v", r.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatSortedSets })
-	if c.await(r); !r.won() {
-		t.Errorf("after the agreement the write ends with %v", r.Code)
 	}
 }
 

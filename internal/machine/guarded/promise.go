@@ -10,7 +10,7 @@ const maxLargePromises = 1024
 
 // promisesInMemory reports whether this node keeps its next promise for a key out of the record own.
 func (m *Machine) promisesInMemory(key core.GuardedKey, own *record) bool {
-	if !isLarge(len(own.state)) || m.view.Agreed < core.FormatLargeValues || len(m.largePromises) >= maxLargePromises {
+	if !isLarge(len(own.state)) || len(m.largePromises) >= maxLargePromises {
 		return false
 	}
 	// Copies ignore promises in memory. With an even number of owners, the sources of a copy are no majority, so only their promises

@@ -193,5 +193,5 @@ func (m *Machine) passOn(now core.Now, p *proposal, out *core.Out) {
 
 // asksOnlyMajority reports whether reads of a partition ask this node and as few other owners as possible.
 func (m *Machine) asksOnlyMajority(p ring.Partition) bool {
-	return m.view.Agreed >= core.FormatShortRounds && m.hasStableVote() && m.view.Guard.Live[0].Owns(m.disk(), p)
+	return m.hasStableVote() && m.view.Guard.Live[0].Owns(m.disk(), p)
 }

@@ -80,7 +80,7 @@ type tenure struct {
 	since  uint64
 	floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
 	copied uint64      // digest of the guard for which the partition was copied
-	// ceiling is at least each ballot that this disk has promised in memory. It is 0 before core.FormatShortRounds.
+	// ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none, and is then not stored.
 	ceiling core.Ballot
 
 	// These fields are not stored.

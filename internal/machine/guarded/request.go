@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 )
 
 const (
@@ -80,10 +79,6 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
-	case max(m.view.Agreed, m.view.Possible) < formatOf(q):
-		refusal := core.NotExecuted(core.CodeUnsupported)
-		refusal.LargeValue = isLarge(q.Size())
-		m.finish(q, refusal, out)
 	case m.clients >= maxRequests:
 		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
 	case q.Op == core.OpGuardedList && q.Client != nil && !q.Client.Begins():
@@ -97,7 +92,6 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 			clock: now.Wall - now.Mono,
 		}
 		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge, cmp.Or(q.Guarded.Until, core.Never))
-		r.prepareForOlderFormat(now)
 		if m.clients++; q.Op.IsWrite() && !q.Guarded.Step.CleansUp() {
 			m.serial++
 			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
@@ -120,48 +114,6 @@ func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) 
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
 	}
 	return ok
-}
-
-// formatOf returns the format that all members must read before a request can begin.
-func formatOf(q *core.Request) core.Format {
-	if isLarge(q.Size()) {
-		// Release 0.8 drops each message with such a value.
-		return core.FormatLargeValues
-	}
-	if step := q.Guarded.Step; step != nil && step.Large {
-		// Release 0.6 cannot read its holds and its receipt. Its reads wait too, so that it is refused before it holds a key.
-		return core.FormatLargeTransactions
-	}
-	if q.Guarded.Step != nil {
-		return core.FormatTransactions
-	}
-	if v := &q.Guarded.Write.Value; sortedset.Is(v.Type, v.Data) {
-		return core.FormatSortedSets
-	}
-	return core.FormatGuarded
-}
-
-// awaitsFormat reports whether the request must wait until the members agree on its format. They agree on core.FormatGuarded
-// with the first guard.
-func (r *request) awaitsFormat() bool {
-	return formatOf(r.Request) > max(r.m.view.Agreed, core.FormatGuarded)
-}
-
-// prepareForOlderFormat lets a transaction, sorted set or large value ask the members to agree on its format.
-// A plain write goes without the time of its script, and an attempt reserves its key instead of joining the waitlist.
-func (r *request) prepareForOlderFormat(now core.Now) {
-	if s := r.Guarded.Step; s.Is(core.WaitStep) && r.m.view.Agreed < core.FormatWaitlists {
-		r.Guarded = new(*r.Guarded)
-		r.Guarded.Step = &core.GuardedStep{Kind: core.ReadStep, ID: s.ID, Losses: 1, Large: s.Large}
-	}
-	switch {
-	case r.awaitsFormat():
-		r.m.format = max(r.m.NeedsFormat(now), formatOf(r.Request))
-		r.m.formatTill = now.Mono + needFor
-	case r.Guarded.Write.Value.Time != 0 && r.m.view.Agreed < core.FormatScriptTime:
-		r.Guarded = new(*r.Guarded)
-		r.Guarded.Write.Value.Time = 0
-	}
 }
 
 // finish answers a client.
@@ -221,7 +173,7 @@ func (r *request) message() *core.Propose {
 // peeks reports whether the owners should not count the request as a use of its key.
 func (r *request) peeks() bool {
 	isUse := !r.Guarded.Peeks && !r.Options.OnlyExpiry
-	return r.Op == core.OpGuardedGet && !isUse && r.m.view.Agreed >= core.FormatPeeks
+	return r.Op == core.OpGuardedGet && !isUse
 }
 
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
@@ -255,7 +207,7 @@ func (r *request) obstacle(now core.Now) core.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
 		return core.CodeNoMajority
-	case r.awaitsFormat(), r.wouldOvertake():
+	case r.wouldOvertake():
 		return core.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
 		return core.CodeOK
@@ -294,7 +246,7 @@ func (m *Machine) isLive(now core.Now, n id.Node) bool {
 // isAlive reports whether a peer can propose, even if it was slow lately.
 func (m *Machine) isAlive(n id.Node) bool {
 	peer, reached := m.reach(n)
-	return reached && peer.Status == core.Alive && m.view.Agreed >= core.FormatGuarded
+	return reached && peer.Status == core.Alive
 }
 
 // ownersOf returns the owners of a partition in the older live group. Before the first guard they are those of the

@@ -113,7 +113,6 @@ func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, ou
 // propose adds a proposal to the next round for its key.
 func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 	m.proposals++
-	m.dropTTL(p)
 	if code := m.mayPropose(now, p); code != core.CodeOK {
 		m.answer(now, p, core.Proposed{Code: code}, out)
 		return
@@ -152,21 +151,6 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
 		return m.clockCode(now)
 	}
 	return core.CodeOK
-}
-
-// dropTTL lets the value of a write expire by wall clocks, as long as members may run a release that knows no ages.
-func (m *Machine) dropTTL(p *proposal) {
-	if m.view.Agreed >= core.FormatAges {
-		// The value expires by its age. By wall clocks, a node that is 9 s ahead would end a lock of 8 s at once.
-		return
-	}
-	if p.isPlainWrite() && p.Write.Value.TTL != 0 {
-		write := *p.Write
-		write.Value.TTL = 0
-		message := *p.Propose
-		message.Write = &write
-		p.Propose = &message
-	}
 }
 
 // answer ends a proposal.
@@ -216,10 +200,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if !ready {
 		return
 	}
-	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}, own.state
-	if m.view.Agreed >= core.FormatShortRounds {
-		r.question.Known = own.accepted
-	}
+	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key, Known: own.accepted}, own.state
 	switch {
 	case onlyReads:
 		r.beginRead(now, &own, votes, out)
@@ -497,11 +478,11 @@ func (r *rounds) expire(now core.Now) {
 	}
 }
 
-// encodeNext encodes the next state. A missing key stores its stamp only to keep an earlier one, and only if all members can read
-// it. Otherwise its stamp is the round's ballot, or 0 if the record may be erased.
+// encodeNext encodes the next state. A missing key stores its stamp only to keep an earlier one. Otherwise its stamp is the
+// round's ballot, or 0 if the record may be erased.
 func (r *rounds) encodeNext() []byte {
 	s := &r.next
-	keepsStamp := s.stamp < uint64(r.first) && !s.isEmpty() && r.m.view.Agreed >= core.FormatTransactions
+	keepsStamp := s.stamp < uint64(r.first) && !s.isEmpty()
 	if !s.value.Exists() && !keepsStamp {
 		s.stamp = 0
 	}

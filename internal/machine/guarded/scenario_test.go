@@ -65,7 +65,6 @@ func scenarios() []coretest.Scenario {
 		{Name: "shared-commit-rerun", Bug: "shared-commit-rerun", Run: sharedCommitRerun},
 		{Name: "first-keys-checked", Bug: "first-keys-checked", Run: firstKeysChecked},
 		{Name: "failed-install-forgotten", Bug: "failed-install-forgotten", Run: failedInstallForgotten},
-		{Name: "large-before-format", Bug: "large-before-format", Run: largeBeforeFormat},
 		{Name: "abort-erased", Bug: "abort-erased", Run: abortErased},
 		{Name: "commit-any-time", Bug: "commit-any-time", Run: commitAnyTime},
 		{Name: "receipt-undecided", Bug: "receipt-undecided", Run: receiptUndecided},

@@ -61,7 +61,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 func (r *rounds) leadsHealthyOwners() bool {
 	m := r.m
 	owners := m.view.Guard.Live[0].Owners(r.partition)
-	if m.view.Agreed < core.FormatShortRounds || m.view.Guard.IsChanging() || len(owners) != shortOwners || owners[0].Node != m.config.Self {
+	if m.view.Guard.IsChanging() || len(owners) != shortOwners || owners[0].Node != m.config.Self {
 		return false
 	}
 	return !slices.ContainsFunc(owners[1:], func(d decision.Disk) bool {

@@ -47,9 +47,6 @@ func TestRoundTripsOfAWrite(t *testing.T) {
 			c.exchange(c.write(id.Node(first), core.GuardedWrite{If: core.IfExists, Losses: manyLosses}))
 		}, 2},
 		"with a suspected owner": {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
-		"before the format is agreed": {func(c *cluster, first, _ string) {
-			c.setView(id.Node(first), func(v *core.View) { v.Agreed = core.FormatShortRounds - 1 })
-		}, 2},
 		"with a full proposer":   {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
 		"first after a restart":  {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
 		"second after a restart": {func(c *cluster, first, _ string) { c.restart(id.Node(first)); c.set(first+"abc", core.GuardedValue{}) }, 1},

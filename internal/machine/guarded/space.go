@@ -189,5 +189,5 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 func (r *rounds) usesReserve() bool {
 	// Background work can wait for space. A full owner that catches up would otherwise use up its reserve.
 	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return !p.isBackground() && p.code != core.CodeStorageFull })
-	return r.needsFullDisk && clientWaits && r.m.view.Agreed >= core.FormatFullOwners
+	return r.needsFullDisk && clientWaits
 }

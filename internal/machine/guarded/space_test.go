@@ -97,19 +97,14 @@ func TestFullOwnerKeepsItsReserveBesideAMajority(t *testing.T) {
 }
 
 func TestReserveHasLimits(t *testing.T) {
-	for name, limit := range map[string]func(*cluster){
-		"used up":      func(c *cluster) { c.nodes["b"].reserveUsed = true },
-		"older format": func(c *cluster) { c.setView("a", func(v *core.View) { v.Agreed = core.FormatFullOwners - 1 }) },
-	} {
-		c := withFullOwner(t)
-		c.set("abc", value("larger"))
-		limit(c)
-		if bad := c.mustRead("ab", core.CodeStorageFull.String()); bad != "" {
-			t.Errorf("%s: %s", name, bad)
-		}
-		c.nodes["b"].keepsHeadroom = true
-		c.set("ab", core.GuardedValue{})
+	c := withFullOwner(t)
+	c.set("abc", value("larger"))
+	c.nodes["b"].reserveUsed = true
+	if bad := c.mustRead("ab", core.CodeStorageFull.String()); bad != "" {
+		t.Error(bad)
 	}
+	c.nodes["b"].keepsHeadroom = true
+	c.set("ab", core.GuardedValue{})
 }
 
 func TestRefusedCreateDoesNotFailARead(t *testing.T) {

@@ -176,7 +176,7 @@ func (o outcome) result() (code core.Code, version uint64) {
 }
 
 // Each state and record begins with formatVersion, except that a state whose value has a TTL begins with formatAges, and a
-// state that needs core.FormatTransactions with formatTransactions.
+// state with a hold, a receipt, an abort, a stamp or the time of a script with formatTransactions.
 const (
 	formatVersion      = 1
 	formatAges         = 2
@@ -211,7 +211,7 @@ func (s *state) appendWithoutData(b []byte) []byte {
 	return b
 }
 
-// format returns the oldest format that can store the state.
+// format returns the shortest format that can store the state.
 func (s *state) format() uint64 {
 	switch {
 	case s.hasTransactions(), s.value.Time != 0, s.stamp != 0 && s.stamp != s.value.Version:
@@ -222,7 +222,7 @@ func (s *state) format() uint64 {
 	return formatVersion
 }
 
-// NeedsTransactions reports whether only nodes with core.FormatTransactions can read an encoded state.
+// NeedsTransactions reports whether an encoded state has the part that appendTransactions writes.
 func NeedsTransactions(encoded []byte) bool {
 	return len(encoded) > 0 && encoded[0] == formatTransactions
 }

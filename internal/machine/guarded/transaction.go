@@ -17,7 +17,7 @@ const codeHeld = core.CodeNotReady
 const (
 	noHold = iota
 	smallHold
-	largeHold // needs core.FormatLargeTransactions
+	largeHold
 )
 
 // hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
@@ -37,8 +37,7 @@ type receipt struct {
 
 func (s *state) hasTransactions() bool { return s.hold != nil || len(s.receipts) > 0 || s.aborted > 0 }
 
-// deriveStamp gives a stamp to a state that was accepted with a ballot, and stores none. So plain writes keep their format, and
-// change the stamp even if their proposer has not heard yet that the members have agreed on transactions.
+// deriveStamp gives a stamp to a state that was accepted with a ballot, and stores none. So plain writes need no bytes for it.
 func (s *state) deriveStamp(accepted core.Ballot) {
 	switch {
 	case s.stamp != 0:
@@ -146,7 +145,7 @@ func holdIn(encoded []byte) *hold {
 	return s.hold
 }
 
-// HasLargeTransaction reports whether an encoded state has a hold or a receipt that needs core.FormatLargeTransactions.
+// HasLargeTransaction reports whether an encoded state has a hold or a receipt of a large transaction.
 func HasLargeTransaction(encoded []byte) bool {
 	if !NeedsTransactions(encoded) {
 		return false

@@ -225,38 +225,15 @@ func TestReceiptsAreLimited(t *testing.T) {
 	}
 }
 
-func TestTransactionsNeedTheFormat(t *testing.T) {
+// Plain writes store no stamps, and still change them.
+func TestPlainWritesChangeTheStamp(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatDifferences })
-	timed := value("1")
-	timed.Time = 5
-	for _, w := range []core.GuardedWrite{{Value: timed}, {}, {If: core.IfExists}} {
-		c.await(c.write("a", w))
-		if s := c.stored("b", c.key); s.format() != formatVersion {
-			t.Errorf("%+v is stored as %+v", w, s)
-		}
-	}
-	if r := c.begin(incrementBoth).finish(); r.Code != core.CodeUnsupported {
-		t.Errorf("a transaction ends with %v beside an older release", r.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Possible = core.FormatTransactions })
-	read := c.begin(incrementBoth).send(0)
-	if c.run("abc", time.Second); read.Code != 0 || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatTransactions {
-		t.Errorf("a transaction does not ask and wait for the agreement: %v", read.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatTransactions })
-	if c.await(read).Code != core.CodeNotFound {
-		t.Errorf("after the agreement its read ends with %v", read.Code)
-	}
-}
-
-// A proposer that has not heard of the agreement stores no stamps, and still changes them.
-func TestOlderFormatChangesTheStamp(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("b", func(v *core.View) { v.Agreed = core.FormatDifferences })
 	x := c.begin(incrementBoth).before(core.CommitStep)
 	c.at("y").set("bac", value("1"))
 	c.set("bac", core.GuardedValue{})
+	if s := c.stored("b", "y"); s.format() != formatVersion {
+		t.Errorf("the delete is stored as %+v", s)
+	}
 	if r := x.do(0); r.Code != core.CodeConditionFailed {
 		t.Errorf("the commit ends with %v", r.Code)
 	}

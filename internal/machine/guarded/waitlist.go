@@ -75,7 +75,7 @@ func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
 // skipsList reports whether a proposal is the read of an attempt that reserves nothing, while other attempts compete for the key.
 // It would lose against them later, or make them lose.
 func (m *Machine) skipsList(now core.Now, p *proposal) bool {
-	if !p.Step.Is(core.ReadStep) || p.Step.Losses > 0 || m.view.Agreed < core.FormatWaitlists {
+	if !p.Step.Is(core.ReadStep) || p.Step.Losses > 0 {
 		return false
 	}
 	b := m.blocked[string(p.Key.Data())]

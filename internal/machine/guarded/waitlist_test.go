@@ -67,15 +67,6 @@ func TestAbandonedTurnEnds(t *testing.T) {
 	}
 }
 
-func TestOlderFormatHasNoWaitlist(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatWaitlists - 1 })
-	wait, read := c.sendStep(core.WaitStep, 1, 0), c.sendStep(core.ReadStep, 2, 0)
-	if write := c.create("a", "x"); wait.Code != core.CodeNotFound || read.Code != 0 || len(c.Queue) > 0 {
-		t.Errorf("the key is not reserved: the codes are %v, %v and %v", wait.Code, read.Code, write.Code)
-	}
-}
-
 // forwardedTo returns the nodes to which node d has sent requests other than pings, and forgets all messages.
 func (c *cluster) forwardedTo() (nodes []id.Node) {
 	for _, e := range c.Queue {

@@ -98,7 +98,7 @@ const (
 	CacheActive     CacheState = iota
 	CacheCounting              // some partitions are not indexed yet, so the sizes are too low
 	CacheCatchingUp            // the node may have missed writes, and evicts only in the partitions that it has compared
-	CacheUpgrading             // the members have not agreed on FormatEvictions, so nothing is counted or evicted
+	CacheUpgrading             // no shard reports this state
 )
 
 // String returns the name of the state, as in the status.

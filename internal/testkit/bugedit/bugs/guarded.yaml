@@ -74,8 +74,8 @@
 - name: guarded-wall-ttl
   mistake: A value with a TTL expires by the proposer's wall clock.
   edits:
-    - in: machine/guarded.Machine.dropTTL
-      skip: if m.view.Agreed
+    - in: machine/guarded.Machine.propose
+      start: if p.isPlainWrite() { p.Propose = new(*p.Propose); p.Write = new(*p.Write); p.Write.Value.TTL = 0 }
 
 - name: guarded-one-age
   mistake: A value expires when one owner reports its age.
@@ -265,13 +265,6 @@
   edits:
     - in: server/batch.Across.Finish
       start: q.attempt.cleanUpFailed = false
-
-- name: large-before-format
-  mistake: A large transaction begins before the members have agreed on its format.
-  edits:
-    - in: machine/guarded.formatOf
-      condition: step.Large
-      code: 'false'
 
 - name: abort-erased
   mistake: The record of a missing key is erased while an aborted transaction can still send its commit.
