@@ -79,6 +79,37 @@ func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 	}
 }
 
+// The attempt is interrupted while its hold waits for slow disks, and then releases the key.
+func releaseOvertakes(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.begin(incrementBoth).before(core.HoldStep)
+	hold := x.send(0)
+	x.answer(core.Result{})
+	release := x.send(0)
+	c.run("abc", transactionPatience/2)
+	if !hold.won() || !release.won() {
+		t.Fatalf("the hold ends with %v, and the release with %v", hold.Code, release.Code)
+	}
+	if c.stored("a", "x").hold != nil {
+		return "the key is held after its release"
+	}
+	return ""
+}
+
+// Attempt 2 is interrupted while its read waits for the reservation of attempt 1.
+func TestInterruptedReadLeavesNoReservation(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.sendStep(core.ReadStep, 1, 5)
+	c.sendStep(core.ReadStep, 2, 1)
+	c.sendStep(core.ReleaseStep, 2, 0)
+	c.sendStep(core.ReleaseStep, 1, 0)
+	c.run("abc", transactionPatience/2)
+	write := c.create("a", "x")
+	if c.Deliver(among("abc")); !write.won() {
+		t.Errorf("after both releases, a write has the code %v", write.Code)
+	}
+}
+
 // The writes that wait for a reservation take all places of the node's limiter.
 func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 	c := newCluster(t, "abc")
@@ -119,34 +150,6 @@ func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 			t.Errorf("among %s, a read ends with %v, and Contended is %v", nodes, read.Code, read.Contended)
 		}
 	}
-}
-
-func TestLargeTransactionAsksForItsFormat(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) {
-		v.Agreed = core.FormatLargeTransactions - 1
-		v.Possible = core.FormatLargeTransactions
-	})
-	read := c.beginLarge(incrementAll).send(0)
-	c.run("abc", time.Second)
-	if read.Code != 0 || c.nodes["a"].NeedsFormat(c.Time()) != core.FormatLargeTransactions {
-		t.Errorf("the transaction does not ask and wait for the agreement: %v", read.Code)
-	}
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLargeTransactions })
-	if c.await(read).Code != core.CodeNotFound {
-		t.Errorf("after the agreement its read ends with %v", read.Code)
-	}
-}
-
-// A member runs release 0.6, which could not read the holds and the receipt.
-func largeBeforeFormat(t *testing.T) string {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatLargeTransactions - 1 })
-	if r := c.beginLarge(incrementAll).finish(); r.Code != core.CodeUnsupported {
-		return fmt.Sprintf("a large transaction ends with %v", r.Code)
-	}
-	c.begin(incrementBoth).finish()
-	return c.mustHave("1", "1")
 }
 
 // A token moves from y to x between the reads of these keys, which are not among the first requests of a phase.

@@ -82,9 +82,8 @@ type Machine struct {
 	answers []ownAnswer         // that they get at the end of this step
 	usual   usualTime
 	owners  []id.Node // memory for ownersOf
-	// This shard asks the members to agree on format until the Mono formatTill.
-	format     core.Format
-	formatTill time.Duration
+	// openSteps counts the requests of transactions that may still hold or reserve a key.
+	openSteps map[attemptAt]int
 
 	// The proposer.
 	rounds    map[string]*rounds             // by store key
@@ -126,7 +125,7 @@ func New(c Config, store core.Store, space Space, cache Cache, pool *admission.S
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
-		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
+		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, openSteps: map[attemptAt]int{}, contacts: map[id.Node]*contact{},
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
 		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
@@ -159,15 +158,10 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	m.updateContacts(before)
 	m.cacheIndex.changed = true // the report says which partitions have a majority
 	sameOwners := v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor
-	if !sameOwners || v.Agreed != before.Agreed {
-		m.planTrees()
-	}
 	if sameOwners {
-		if v.Agreed != before.Agreed {
-			m.cacheIndexer.plan(now, out)
-		}
 		return
 	}
+	m.planTrees()
 	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
 		for _, key := range m.records.damaged {
 			m.records.put(key, nil, out)
@@ -331,14 +325,6 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 		r.Needs = m.needs
 	}
 	return r
-}
-
-// NeedsFormat returns the format that a request waits for, or 0.
-func (m *Machine) NeedsFormat(now core.Now) core.Format {
-	if now.Mono < m.formatTill && m.view.Agreed < m.format {
-		return m.format
-	}
-	return 0
 }
 
 // Count adds the counters since the start.

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -66,15 +67,6 @@ func TestAbandonedTurnEnds(t *testing.T) {
 	}
 }
 
-func TestOlderFormatHasNoWaitlist(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("a", func(v *core.View) { v.Agreed = core.FormatWaitlists - 1 })
-	wait, read := c.sendStep(core.WaitStep, 1, 0), c.sendStep(core.ReadStep, 2, 0)
-	if write := c.create("a", "x"); wait.Code != core.CodeNotFound || read.Code != 0 || len(c.Queue) > 0 {
-		t.Errorf("the key is not reserved: the codes are %v, %v and %v", wait.Code, read.Code, write.Code)
-	}
-}
-
 // forwardedTo returns the nodes to which node d has sent requests other than pings, and forgets all messages.
 func (c *cluster) forwardedTo() (nodes []id.Node) {
 	for _, e := range c.Queue {
@@ -133,4 +125,18 @@ func TestOlderTransactionGetsTheNextTurn(t *testing.T) {
 	if older.Code == 0 || younger.Code != 0 {
 		t.Errorf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
 	}
+}
+
+// An old transaction joins the list during a turn, when a younger one is already the first that waits.
+func waitlistKeepsFirst(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.sendStep(core.WaitStep, 1, 0)
+	c.sendStep(core.ReadStep, 1, 1)
+	younger, older := c.sendStep(core.WaitStep, 2, 1), c.sendStep(core.WaitStep, 3, 10)
+	c.sendStep(core.ReleaseStep, 1, 0)
+	c.run("abc", transactionPatience/2)
+	if older.Code == 0 || younger.Code != 0 {
+		return fmt.Sprintf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
+	}
+	return ""
 }

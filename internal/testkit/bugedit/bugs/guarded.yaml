@@ -74,8 +74,8 @@
 - name: guarded-wall-ttl
   mistake: A value with a TTL expires by the proposer's wall clock.
   edits:
-    - in: machine/guarded.Machine.dropTTL
-      skip: if m.view.Agreed
+    - in: machine/guarded.Machine.propose
+      start: if p.isPlainWrite() { p.Propose = new(*p.Propose); p.Write = new(*p.Write); p.Write.Value.TTL = 0 }
 
 - name: guarded-one-age
   mistake: A value expires when one owner reports its age.
@@ -266,13 +266,6 @@
     - in: server/batch.Across.Finish
       start: q.attempt.cleanUpFailed = false
 
-- name: large-before-format
-  mistake: A large transaction begins before the members have agreed on its format.
-  edits:
-    - in: machine/guarded.formatOf
-      condition: step.Large
-      code: 'false'
-
 - name: abort-erased
   mistake: The record of a missing key is erased while an aborted transaction can still send its commit.
   edits:
@@ -339,6 +332,25 @@
   mistake: A request waits for a distant owner until its deadline, although a majority is near.
   edits:
     - in: machine/guarded.Machine.hasNearMajority
+      start: return false
+
+- name: leave-needed-owner
+  mistake: A request soon leaves a slow proposer, although each other proposer needs the vote of that node.
+  edits:
+    - in: machine/guarded.request.waitsForNeededOwner
+      start: return false
+
+- name: waitlist-keeps-first
+  mistake: The first attempt on a waitlist stays ahead of older transactions, although its turn has not come.
+  edits:
+    - in: machine/guarded.waitlist.join
+      condition: i > 0
+      code: i > 1
+
+- name: release-overtakes
+  mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
+  edits:
+    - in: machine/guarded.request.wouldOvertake
       start: return false
 
 - name: cache-forgets-outcome
