@@ -77,8 +77,7 @@ func (pt *partitionTree) isWorthSaving() bool {
 }
 
 // SetPartitions plans a tree for each partition of this shard that the node owns, and removes the other trees.
-func (f *Forest) SetPartitions(partitions int, agreed core.Format, owns func(ring.Partition) bool) {
-	f.journal.allowed = agreed >= core.FormatTreeJournal
+func (f *Forest) SetPartitions(partitions int, owns func(ring.Partition) bool) {
 	partitionBits := uint8(bits.Len(uint(partitions)) - 1)
 	if !f.partitionsKnown || partitionBits != f.partitionBits {
 		// The number of partitions only changes when a node without keys joins another cluster.
@@ -101,10 +100,7 @@ func (f *Forest) SetPartitions(partitions int, agreed core.Format, owns func(rin
 			count++
 		}
 	}
-	f.maxDepth = 0
-	if agreed >= core.FormatCells {
-		f.maxDepth = maxDepthOf(count, maxTreeBytes/f.config.Shards)
-	}
+	f.maxDepth = maxDepthOf(count, maxTreeBytes/f.config.Shards)
 	for i := range f.partitions {
 		f.fitDepth(f.at(i))
 	}

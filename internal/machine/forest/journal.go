@@ -24,7 +24,6 @@ import (
 //	lap    = the start of the process (8 bytes), the number of the lap (4 bytes)
 //	change = partition (2 bytes), offset (4 bytes), the keys that are added (1 byte, signed), the hash that is added
 type journal struct {
-	allowed bool   // the cluster refuses older programs, whose doctor would take the records for damage
 	lap     uint32 // from 1
 	records uint32 // in this lap
 	changes uint32 // in this lap
@@ -47,7 +46,7 @@ const (
 // mayJournal reports whether the changes of a tree go to the journal. That of the previous start must have been read before it is
 // overwritten.
 func (f *Forest) mayJournal(pt *partitionTree) bool {
-	return f.config.JournalBytes > 0 && f.journal.allowed && f.nextLoad == len(f.partitions) && pt.isComplete() && !pt.ingesting
+	return f.config.JournalBytes > 0 && f.nextLoad == len(f.partitions) && pt.isComplete() && !pt.ingesting
 }
 
 // appendLap appends the name of the current lap.
@@ -90,7 +89,7 @@ func (f *Forest) beginRecord(out *core.Out) {
 	refreshed := j.refreshed == len(f.partitions)
 	isFull := j.bytes >= max(f.config.JournalBytes, j.checkpointBytes)
 	if refreshed && isFull {
-		*j = journal{allowed: j.allowed, lap: j.lap + 1}
+		*j = journal{lap: j.lap + 1}
 	}
 	key := core.JournalKey{Shards: f.config.Shards, Shard: f.config.Shard, Half: int(j.lap % 2), Record: j.records}
 	j.write = core.Write{Key: f.config.Kind.JournalKey(key), Value: f.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}

@@ -12,8 +12,8 @@ import (
 // savedTree is the state of the tree that the store has for a partition, at core.TreeKey.
 //
 // A saved tree always matches the stored data records, also after a crash. It is either exact, or a checkpoint whose later
-// changes are in the journal. A write that does not go to the journal removes it in the same batch, as all older programs
-// do. Batches are atomic, and after a crash the store has a prefix of them. So a saved tree is valid if it exists.
+// changes are in the journal. A write that does not go to the journal removes it in the same batch. Batches are atomic,
+// and after a crash the store has a prefix of them. So a saved tree is valid if it exists.
 type savedTree uint8
 
 const (
@@ -46,11 +46,7 @@ func (f *Forest) removeSaved(p ring.Partition, pt *partitionTree, out *core.Out)
 // saveExact saves a complete tree as it is, and returns the number of bytes.
 func (f *Forest) saveExact(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	invariant.Check(pt.owned, "only the trees of owned partitions are saved")
-	encode := pt.tree.AppendLeaves // for older programs
-	if f.journal.allowed {
-		encode = pt.tree.AppendBinary
-	}
-	b := encode([]byte{exactFormat, f.partitionBits})
+	b := pt.tree.AppendBinary([]byte{exactFormat, f.partitionBits})
 	out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedExact, 0
 	return len(b)

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -99,23 +102,26 @@ func TestCopyNeedsNoScan(t *testing.T) {
 	}
 }
 
-func TestTreesHaveNoCellsWhileOlderProgramsMayReadThem(t *testing.T) {
+// Releases before 0.4 have saved only the leaves of a tree. Such a tree is loaded, and then gets its cells.
+func TestOldSavedTreeGrows(t *testing.T) {
+	const leavesVersion, treeHead, cellsHead, checksumBytes = 1, 2, 10, 8
 	h := newTreeHarness(t)
-	h.journalBytes, h.smallTreeKeys, h.agreed = 1, 4, core.FormatCells-1
-	h.startAgain(t)
 	h.applyEach(h.items(40))
 	h.build(t)
 	h.shutdown()
-	if saved := h.log.pairs[string(core.TreeKey(growing))]; !slices.Equal(saved[:3], []byte{1, 3, 1}) || len(h.journalKeys()) > 0 {
-		t.Fatalf("the saved tree begins with %v, and the journal has %d records", saved[:3], len(h.journalKeys()))
+	key := string(core.TreeKey(growing))
+	saved := h.log.pairs[key]
+	leaves := append([]byte{leavesVersion}, saved[treeHead+cellsHead:len(saved)-checksumBytes]...)
+	h.log.pairs[key] = slices.Concat(saved[:treeHead], binary.LittleEndian.AppendUint64(leaves, xxhash.Sum64(leaves)))
+
+	h.journalBytes, h.smallTreeKeys = 1, 4
+	h.restart()
+	h.trees.Load(&h.out)
+	if tree := h.Tree(growing); tree == nil || tree.Depth() != 0 || !tree.Agrees(h.expectedTree(t, growing)) {
+		t.Fatalf("the old tree is not loaded: %+v", h.Trees())
 	}
-	if h.startAgain(t); h.Tree(growing).Depth() != 0 {
-		t.Fatal("the tree has cells")
-	}
-	h.agreed = core.FormatCells
-	h.setLayouts(h.layout)
 	if h.build(t); h.Tree(growing).Depth() == 0 {
-		t.Error("the tree has no cells after the upgrade")
+		t.Error("the tree has no cells")
 	}
 	h.requireCorrect(t)
 }

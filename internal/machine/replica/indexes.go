@@ -179,7 +179,7 @@ func (r *Replica) open(key core.Key, when indexing, out *core.Out) (_ *largeKey,
 		return k, set, r.store.cache.batchOf(key.Data())
 	}
 	rec, batch := r.readRecord(key, out)
-	if r.largeVersions == 0 || len(rec.set.Versions) < r.largeVersions {
+	if r.config.LargeVersions == 0 || len(rec.set.Versions) < r.config.LargeVersions {
 		return nil, rec.set, batch
 	}
 	var x *indexed

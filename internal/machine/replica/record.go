@@ -46,7 +46,7 @@ const fewVersions = 32
 // The hash trees cover sets and not records. So they are equal on owners that use different
 // encodings.
 //
-// The fields that the flags name follow, and then the set. Since core.FormatSummaries, changes may follow the set. Each has a
+// The fields that the flags name follow, and then the set. Since release 0.6, changes may follow the set. Each has a
 // new beginning of the record, up to the set, and a version.Change with the new clock.
 const (
 	RecordFormat = 1

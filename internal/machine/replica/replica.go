@@ -72,8 +72,6 @@ type Replica struct {
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
 	unfilled []bool          // by partition; see IsFilled
 	ingested ring.Partition  // of the latest ingest
-	// largeVersions is Config.LargeVersions once the members have agreed on core.FormatSummaries, and 0 until then.
-	largeVersions int
 }
 
 // New returns a Replica for the content of base.

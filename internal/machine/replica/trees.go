@@ -16,15 +16,11 @@ import (
 // live layout, and removes the other trees. BuildTrees builds them.
 func (r *Replica) SetView(v *core.View) {
 	r.due.since = v.Indexed
-	r.largeVersions = 0
-	if v.Agreed >= core.FormatSummaries {
-		r.largeVersions = r.config.LargeVersions
-	}
 	l := v.ReadLayout()
 	if l == nil {
 		return
 	}
-	r.trees.SetPartitions(l.Partitions(), v.Agreed, func(p ring.Partition) bool { return v.Layouts.Owns(r.config.Self, p) })
+	r.trees.SetPartitions(l.Partitions(), func(p ring.Partition) bool { return v.Layouts.Owns(r.config.Self, p) })
 }
 
 // hash returns the hash of a key and its set, or zero if the set is empty.

@@ -80,9 +80,8 @@ type treeHarness struct {
 	layout        *ring.Layout
 	shard         int
 	shards        int
-	journalBytes  int // 0: it behaves like an older program
+	journalBytes  int // 0: there is no journal
 	smallTreeKeys int
-	agreed        core.Format
 }
 
 // newTreeHarness returns a replica for shard 1 of 2 of node a, which owns some of 8
@@ -93,7 +92,7 @@ func newTreeHarness(tb rapid.TB) *treeHarness {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	h := &treeHarness{log: newLogStore(), layout: l, shard: 1, shards: 2, agreed: core.FormatCells}
+	h := &treeHarness{log: newLogStore(), layout: l, shard: 1, shards: 2}
 	h.restart()
 	return h
 }
@@ -108,7 +107,7 @@ func (h *treeHarness) restart() {
 }
 
 func (h *treeHarness) setLayouts(live ...*ring.Layout) {
-	h.SetView(&core.View{Self: "a", Agreed: h.agreed, Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
+	h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
 }
 
 // batch commits the writes. They stay pending unless durable is true.
@@ -156,7 +155,7 @@ func (h *treeHarness) requireCorrect(tb rapid.TB) {
 			continue
 		}
 		want := h.expectedTree(tb, p)
-		if !tree.Agrees(want) || h.agreed == core.FormatCells && tree.Keys() != want.Keys() {
+		if !tree.Agrees(want) || tree.Keys() != want.Keys() {
 			tb.Fatalf("the leaves, cells or keys of partition %d do not match the data", p)
 		}
 		if tree.Root() != want.Root() {

@@ -21,7 +21,8 @@ import (
 // Blocks are sorted by index, and blocks without a nonzero leaf are omitted. So a tree
 // has only one encoding. Branches and the root are sums, and are not stored. The
 // checksum is the xxhash64 of everything before it. The format version also covers the
-// hash functions. Version 1 has no depth, no number of keys and no cells.
+// hash functions. Version 1, which releases before 0.4 have saved, has no depth, no number
+// of keys and no cells.
 const (
 	leavesVersion = 1
 	cellsVersion  = 2
@@ -37,17 +38,7 @@ var ErrMalformed = errors.New("malformed hash tree")
 func (t *Tree) AppendBinary(b []byte) []byte {
 	from := len(b)
 	b = binary.LittleEndian.AppendUint64(append(b, cellsVersion, t.depth), uint64(t.keys))
-	return t.appendBlocks(b, from, t.depth)
-}
-
-// AppendLeaves appends the encoding of version 1, which all releases read.
-func (t *Tree) AppendLeaves(b []byte) []byte {
-	return t.appendBlocks(append(b, leavesVersion), len(b), 0)
-}
-
-// appendBlocks appends the blocks, and the checksum of the encoding that begins at b[from]. depth is 0 or that of the tree.
-func (t *Tree) appendBlocks(b []byte, from int, depth uint8) []byte {
-	b = slices.Grow(b, Fanout*blockHeader+t.usedLeaves()*leafBytes(depth)+checksumBytes)
+	b = slices.Grow(b, Fanout*blockHeader+t.usedLeaves()*leafBytes(t.depth)+checksumBytes)
 	for i, block := range t.blocks {
 		used := block.used()
 		if used == 0 {
@@ -58,10 +49,10 @@ func (t *Tree) appendBlocks(b []byte, from int, depth uint8) []byte {
 		for ; used != 0; used &= used - 1 {
 			leaf := bits.TrailingZeros32(used)
 			b = block.leaves[leaf].AppendBinary(b)
-			if depth == 0 {
+			if t.depth == 0 {
 				continue
 			}
-			for _, c := range block.cellsOf(leaf, depth) {
+			for _, c := range block.cellsOf(leaf, t.depth) {
 				b = Hash{c.Sum, c.Weighted}.AppendBinary(b)
 			}
 		}
@@ -115,7 +106,7 @@ func (b *block) used() (used uint32) {
 	return used
 }
 
-// Decode decodes a tree that AppendBinary or AppendLeaves has encoded. It accepts no other encoding.
+// Decode decodes a tree that AppendBinary has encoded, or one of version 1. It accepts no other encoding.
 func Decode(b []byte) (*Tree, error) {
 	if len(b) < 1+checksumBytes {
 		return nil, fmt.Errorf("%w: %d bytes; at least %d are needed", ErrMalformed, len(b), 1+checksumBytes)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,10 +53,10 @@ func fullTree() *Tree {
 }
 
 func TestEncodedSizes(t *testing.T) {
-	if n := len(fullTree().AppendLeaves(nil)); n != 16553 {
+	if n := len(fullTree().AppendBinary(nil)); n != 16562 {
 		t.Errorf("a full tree takes %d bytes", n)
 	}
-	if n := len(new(Tree).AppendLeaves(nil)); n != 1+checksumBytes {
+	if n := len(new(Tree).AppendBinary(nil)); n != 1+cellsHeader+checksumBytes {
 		t.Errorf("an empty tree takes %d bytes", n)
 	}
 }
@@ -67,7 +68,7 @@ func TestKeysOfVersion1AreEstimated(t *testing.T) {
 			h := HashOf(fmt.Append(nil, i))
 			tree.Add(uint32(h[1]), h)
 		}
-		again, err := Decode(tree.AppendLeaves(nil))
+		again, err := Decode(encodeVersion1(tree))
 		if err != nil || again.Depth() != 0 || !again.Agrees(tree) {
 			t.Fatalf("%d keys: the leaves differ, or %v", keys, err)
 		}
@@ -91,6 +92,17 @@ func encodeBlock(index byte, used uint32, hashes ...Hash) []byte {
 		b = h.AppendBinary(b)
 	}
 	return b
+}
+
+// encodeVersion1 returns the leaves of a tree as releases before 0.4 have saved them.
+func encodeVersion1(t *Tree) []byte {
+	b := []byte{leavesVersion}
+	for i, block := range t.blocks {
+		if used := block.used(); used != 0 {
+			b = append(b, encodeBlock(byte(i), used, slices.DeleteFunc(slices.Clone(block.leaves[:]), Hash.IsZero)...)...)
+		}
+	}
+	return withChecksum(b...)
 }
 
 func malformedTrees() map[string][]byte {
@@ -142,11 +154,11 @@ func FuzzDecode(f *testing.F) {
 				return
 			}
 		}
-		encode := tree.AppendBinary
+		got := tree.AppendBinary(nil)
 		if b[0] == leavesVersion {
-			encode = tree.AppendLeaves
+			got = encodeVersion1(tree)
 		}
-		if got := encode(nil); !bytes.Equal(got, b) {
+		if !bytes.Equal(got, b) {
 			t.Fatalf("%x\nis encoded again as\n%x", b, got)
 		}
 	})

@@ -54,7 +54,7 @@ func New(depth uint8) *Tree { return &Tree{depth: depth} }
 // Depth returns the depth of the tree. Each leaf has 1<<depth cells, but none at depth 0.
 func (t *Tree) Depth() uint8 { return t.depth }
 
-// Keys returns the number of keys. It is an estimate if the tree was once encoded by AppendLeaves.
+// Keys returns the number of keys. It is an estimate if the tree was once decoded from version 1, which lacks that number.
 func (t *Tree) Keys() int64 { return t.keys }
 
 // Offset returns the first 32 bits of a ring position within its partition, if the ring has
