@@ -91,7 +91,7 @@ func TestRepeatTellsByLivesWhatHasFollowed(t *testing.T) {
 		r.Value, r.Options.Repeat = []byte("100"), core.RepeatUnanswered
 		add := func(set version.Siblings, by id.Node) version.Siblings {
 			actor := version.Actor{Node: by, Epoch: version.Epoch{Start: 1, Seq: 1}}
-			res, _ := increment(5).Apply(set, types.Stamp{Actor: actor, Wall: c.at, Lives: true})
+			res, _ := increment(5).Apply(set, types.Stamp{Actor: actor, Wall: c.at})
 			return res.Set
 		}
 		old := add(version.Siblings{}, "d")

@@ -13,7 +13,7 @@ import (
 
 // update returns a set after actor n has changed it. A TTL of 0 sets none.
 func (c *cluster) update(set version.Siblings, n int, u *types.Update, ttl time.Duration) version.Siblings {
-	stamp := types.Stamp{Actor: actor(n), Wall: int64(c.Time().Wall), Lives: true, Hides: true}
+	stamp := types.Stamp{Actor: actor(n), Wall: int64(c.Time().Wall)}
 	if ttl != 0 {
 		stamp.Expires = stamp.Wall + int64(ttl)
 	}
@@ -82,7 +82,7 @@ func TestLifeIsRemovedOnlyByTheClocksOfAllOwners(t *testing.T) {
 	c.owners[0].skew = ahead
 	c.view()
 	first := c.changeAtOwners(increment(), 2*time.Hour)
-	second, _ := increment().Apply(first, types.Stamp{Actor: actor(1), Wall: int64(c.at(c.owners[0]).Wall), Lives: true, Hides: true})
+	second, _ := increment().Apply(first, types.Stamp{Actor: actor(1), Wall: int64(c.at(c.owners[0]).Wall)})
 	c.store(second.Set, c.owners...)
 	c.run(2 * removalTime)
 	if diff := c.wantLives(2); diff != "" {

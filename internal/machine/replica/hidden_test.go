@@ -35,14 +35,6 @@ func hiddenScenarios() []coretest.Scenario {
 	}
 }
 
-// twoDatacentres returns two owners that have agreed on core.FormatHiddenLives. US has a due index.
-func twoDatacentres(t *testing.T) (us, eu *owner) {
-	t.Helper()
-	us, eu = twoOwners(t)
-	us.hides, eu.hides = true, true
-	return us, eu
-}
-
 // at sets the clock, and drops what has expired.
 func (o *owner) at(wall int64) *owner {
 	o.wall = wall
@@ -54,7 +46,7 @@ func (o *owner) at(wall int64) *owner {
 // extendedSet returns two datacentres with a set that expires at 100. Only EU knows that it lasts until 9000.
 func extendedSet(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoDatacentres(t)
+	us, eu = twoOwners(t)
 	us.sadd("tea")
 	us.sadd("milk")
 	us.expire(100)
@@ -66,7 +58,7 @@ func extendedSet(t *testing.T) (us, eu *owner) {
 // twoLives returns two datacentres that have each begun a set, and have not heard of each other.
 func twoLives(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoDatacentres(t)
+	us, eu = twoOwners(t)
 	us.sadd("tea")
 	us.expire(100)
 	eu.at(50).sadd("jam")
@@ -93,7 +85,7 @@ func addedBeforeExpiry(t *testing.T) string {
 // extendedCounter returns two datacentres after US has added 1 to a hidden 150.
 func extendedCounter(t *testing.T) (us, eu *owner) {
 	t.Helper()
-	us, eu = twoDatacentres(t)
+	us, eu = twoOwners(t)
 	us.change(types.Value, types.Change{Action: types.Add, Number: 150})
 	us.expire(100)
 	us.exchange(eu)
@@ -110,7 +102,7 @@ func hiddenCount(t *testing.T) string {
 
 // US counts, hears of a concurrent put that expires earlier, and adds to that.
 func shareForEachLife(t *testing.T) string {
-	us, eu := twoDatacentres(t)
+	us, eu := twoOwners(t)
 	us.incr()
 	us.expire(9000)
 	eu.at(50).set("5", 100)
@@ -145,7 +137,7 @@ func twentyLives(t *testing.T) string {
 
 // US deletes EU's share, and counts in windows. The share of the fifth window records the delete, and is evicted.
 func hiddenDelete(t *testing.T) string {
-	us, eu := twoDatacentres(t)
+	us, eu := twoOwners(t)
 	add := func(o *owner, field string, n int64) {
 		o.change(types.Map, types.Change{Action: types.Add, Field: []byte(field), Number: n})
 	}
@@ -196,7 +188,7 @@ func emptiedLife(t *testing.T) string {
 }
 
 func staggeredWindows(t *testing.T) string {
-	us, eu := twoDatacentres(t)
+	us, eu := twoOwners(t)
 	for i := range int64(6) {
 		o := []*owner{us, eu}[i%2]
 		o.at(10 + 50*i).incr()
@@ -241,7 +233,7 @@ func twoLivesAfterDelete(t *testing.T) string {
 
 // A rate limiter begins a window at one node, and sets its TTL at another one, whose clock is a little behind.
 func slowClockExtends(t *testing.T) string {
-	us, eu := twoDatacentres(t)
+	us, eu := twoOwners(t)
 	us.incr()
 	us.expire(100)
 	us.at(100).incr()
@@ -252,7 +244,7 @@ func slowClockExtends(t *testing.T) string {
 
 // EU begins a set by a clock that is far ahead. It expires by the right clock of US, and then US begins the set again.
 func bornInTheFuture(t *testing.T) string {
-	us, eu := twoDatacentres(t)
+	us, eu := twoOwners(t)
 	eu.at(int64(10 * time.Hour)).sadd("tea")
 	us.exchange(eu)
 	us.expire(100)
@@ -262,24 +254,8 @@ func bornInTheFuture(t *testing.T) string {
 	return withoutTTL + us.differs(250, "jam until 300")
 }
 
-// A key from before the upgrade hides from its first change on. Its life extends no other.
-func TestOlderLifeHides(t *testing.T) {
-	us, eu := twoOwners(t)
-	us.sadd("tea")
-	us.expire(100)
-	us.exchange(eu)
-	us.hides, eu.hides = true, true
-	eu.expire(9000)
-	us.at(200).sadd("jam")
-	us.expire(300)
-	us.exchange(eu)
-	if diff := us.differs(250, "jam tea until 9000") + us.differs(300, "tea until 9000"); diff != "" {
-		t.Error(diff)
-	}
-}
-
 func TestLargeKeyEvicts(t *testing.T) {
-	us, _ := twoDatacentres(t)
+	us, _ := twoOwners(t)
 	for i := range int64(3) {
 		us.at(100*i).change(types.Map, types.Change{Action: types.Put, Field: []byte{'a' + byte(i)}, Value: make([]byte, 12<<20)})
 		us.expire(100*i + 50)

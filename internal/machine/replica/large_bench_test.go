@@ -80,7 +80,7 @@ func (k *benchKey) update(writeID byte, n int) core.LocalWrite {
 }
 
 func (k *benchKey) write(w version.Write) core.LocalWrite {
-	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Lives: true, Write: w}
+	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Write: w}
 }
 
 // restore returns the write that restores the key from a backup, which has one version for each field.

@@ -31,18 +31,14 @@ func withFewExpired(set version.Siblings, w *core.LocalWrite) version.Siblings {
 
 // nameLives lets a put begin a new life even if it is stored as a count, and so a set or map that is restored.
 func nameLives(w *core.LocalWrite, known version.Siblings, actor version.Actor) {
-	switch {
-	case !w.Lives && !known.HasLives():
-	case w.Write.Kind == version.Value:
+	if w.Write.Kind == version.Value {
 		w.Write.Life = version.OwnLife
-	default:
-		next := version.Dot{Actor: actor, Counter: known.Clock.Max(actor) + 1}
-		w.Write.Life, w.More = version.SetOrMapLife(next), slices.Clone(w.More)
-		if w.Hides {
-			w.Write.Born = w.Wall
-		}
-		for i := range w.More {
-			w.More[i].Life, w.More[i].Born = w.Write.Life, w.Write.Born
-		}
+		return
+	}
+	next := version.Dot{Actor: actor, Counter: known.Clock.Max(actor) + 1}
+	w.Write.Life, w.Write.Born = version.SetOrMapLife(next), w.Wall
+	w.More = slices.Clone(w.More)
+	for i := range w.More {
+		w.More[i].Life, w.More[i].Born = w.Write.Life, w.Write.Born
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -31,15 +32,14 @@ func lifeScenarios() []coretest.Scenario {
 
 func TestLifeScenarios(t *testing.T) { coretest.RunScenarios(t, lifeScenarios()) }
 
-// owner is an owner of the key k in a cluster that has agreed on core.FormatLives.
+// owner is an owner of the key k.
 type owner struct {
 	*harness
 	wall   int64
 	unsure bool // it has not compared its clock
-	hides  bool // it has also agreed on core.FormatHiddenLives
-	old    bool // it has not heard of the agreement
 }
 
+// twoOwners returns two owners, of which the first has a due index.
 func twoOwners(t *testing.T) (a, b *owner) {
 	t.Helper()
 	a, b = &owner{harness: newHintHarness(t, largeLimit), wall: 1}, &owner{harness: newHarness(t), wall: 1}
@@ -51,9 +51,8 @@ func twoOwners(t *testing.T) (a, b *owner) {
 func (o *owner) try(w core.LocalWrite) core.LocalResult {
 	o.ids++
 	o.wall++
-	w.Key, w.Wall, w.ReplaceExpired, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
+	w.Key, w.Wall, w.ReplaceExpired = newKey("k"), o.wall, !o.unsure
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
-	w.Hides, w.FreshStarts = o.hides, o.hides
 	return o.Write(w, &o.out)
 }
 
@@ -65,9 +64,6 @@ func (o *owner) do(w core.LocalWrite) version.Siblings {
 		o.t.Fatal(res.Code)
 	}
 	o.commit()
-	if res.Set.Size() > 4<<10 && !res.Delta.IsEmpty() { // as without core.FormatDifferences
-		return res.Delta
-	}
 	return res.Set
 }
 
@@ -238,20 +234,33 @@ func laterExpiryUnheard(t *testing.T) string {
 	return a.differs(200, "x y")
 }
 
-// The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has expired only by its clock.
+// The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has expired only by its clock. The
+// counter is from release 0.2, so it is not hidden.
 func expiredByLoneClock(t *testing.T) string {
 	a, b := twoOwners(t)
 	a.incr()
-	a.expire(100)
+	a.upgrade(withOldTTL(a.read(), 100))
 	a.exchange(b)
-	b.wall, b.unsure = 5000, true
+	b.wall, b.unsure = int64(time.Hour), true
 	b.incr()
 	a.exchange(b)
 	return a.differs(50, "2")
 }
 
+// runWithTwoOwners runs subtests that return what is wrong.
+func runWithTwoOwners(t *testing.T, tests map[string]func(a, b *owner) string) {
+	t.Helper()
+	for name, run := range tests {
+		t.Run(name, func(t *testing.T) {
+			if bad := run(twoOwners(t)); bad != "" {
+				t.Error(bad)
+			}
+		})
+	}
+}
+
 func TestLives(t *testing.T) {
-	for name, run := range map[string]func(a, b *owner) string{
+	runWithTwoOwners(t, map[string]func(a, b *owner) string{
 		"a life expires with what is added later by a node that has not heard of the expiry": func(a, b *owner) string {
 			a.incr()
 			a.exchange(b)
@@ -277,13 +286,13 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			return a.differs(50, "11 until 100") + a.differs(100, "")
 		},
-		"a set that two nodes begin at once has the expiry of each part": func(a, b *owner) string {
+		"a set that two nodes begin at once expires as a whole": func(a, b *owner) string {
 			a.sadd("x")
 			a.expire(100)
 			b.sadd("y")
 			a.exchange(b)
 			a.sadd("z")
-			return a.differs(50, "x y z") + a.differs(100, "y z")
+			return a.differs(50, "x y z until 100") + a.differs(100, "")
 		},
 		"an expiry wins over a concurrent removal of the expiry": func(a, b *owner) string {
 			a.set("x", 100)
@@ -309,45 +318,6 @@ func TestLives(t *testing.T) {
 			a.expire(100)
 			return a.differs(50, "x y until 100") + a.differs(100, "")
 		},
-		"a put over a counter begins a life": func(a, b *owner) string {
-			a.old = true
-			a.incr()
-			a.old = false
-			a.exchange(b)
-			a.set("7", 0)
-			b.expire(100)
-			a.exchange(b)
-			return a.differs(100, "7")
-		},
-		"a restored set begins a life": func(a, b *owner) string {
-			a.old = true
-			member := a.sadd("x").Versions[0]
-			a.old = false
-			a.expire(100)
-			a.do(core.LocalWrite{Context: a.read().Clock, Write: version.Write{Kind: version.Part, Data: member.Data}})
-			return a.differs(100, "x")
-		},
-		"an expiry in the older form can be changed": func(a, _ *owner) string {
-			a.old = true
-			a.sadd("x")
-			a.expire(100)
-			if a.read().HasLives() {
-				return "older programs cannot read the key"
-			}
-			a.old = false
-			a.sadd("y")
-			bad := a.differs(50, "x y until 100")
-			a.expire(0)
-			return bad + a.differs(150, "x y")
-		},
-		"a node that finds lives knows of the agreement": func(a, b *owner) string {
-			a.sadd("x")
-			a.expire(100)
-			a.exchange(b)
-			b.old = true
-			b.expire(200)
-			return b.differs(150, "x until 200")
-		},
 		"what remains of counters hides no sibling": func(a, _ *owner) string {
 			a.change(types.Map, types.Change{Action: types.Add, Field: []byte("n"), Number: 1})
 			a.del()
@@ -355,13 +325,7 @@ func TestLives(t *testing.T) {
 			a.putWith(version.Clock{}, "y")
 			return a.differs(50, "x y")
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if bad := run(twoOwners(t)); bad != "" {
-				t.Error(bad)
-			}
-		})
-	}
+	})
 }
 
 // The data of a life is dropped at the expiry that holds, and not at the one in its versions.
@@ -378,35 +342,24 @@ func TestDataIsDroppedWhenItsLifeExpires(t *testing.T) {
 	}
 }
 
-// Of a large set other owners get only what has changed. But they may have dropped its data at an earlier expiry.
-func TestExpiryIsSentWithTheWholeKey(t *testing.T) {
-	a, b := twoOwners(t)
-	long := strings.Repeat("m", 2<<10)
-	for _, member := range []string{long, long[1:], long[2:]} {
-		a.sadd(member)
-	}
-	b.apply(a.expire(100))
-	a.drop(100)
-	a.apply(b.expire(0))
-	if _, fields := types.Read(a.read(), 150); len(fields) != 3 {
-		t.Errorf("%d of 3 members are there", len(fields))
-	}
-}
-
 // A key that is always in use is never removed, and must not grow with each of its lives.
 func TestExpiriesOfPastLivesAreLimited(t *testing.T) {
-	for name, begin := range map[string]func(*owner){
-		"counter": (*owner).incr,
-		"set":     func(o *owner) { o.sadd("x") },
-		"value":   func(o *owner) { o.set("x", 0) },
+	const hiddenLives = 2 * expiry.KeptLives // the oldest and the newest ones
+	for name, test := range map[string]struct {
+		begin func(*owner)
+		lives int // with content, each of which has one version and one expiry version
+	}{
+		"counter": {(*owner).incr, 1 + hiddenLives},
+		"set":     {func(o *owner) { o.sadd("x") }, 1 + hiddenLives},
+		"value":   {func(o *owner) { o.set("x", 0) }, 1},
 	} {
 		a, _ := twoOwners(t)
 		for range 30 {
-			begin(a)
+			test.begin(a)
 			a.expire(a.wall + 5)
 			a.wall += 10
 		}
-		if n := len(a.read().Versions); n > expiry.MaxPastExpiries+2 {
+		if n := len(a.read().Versions); n > expiry.MaxPastExpiries+2*test.lives {
 			t.Errorf("a %s has %d versions", name, n)
 		}
 	}

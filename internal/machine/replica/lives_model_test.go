@@ -93,8 +93,7 @@ func (m *livesModel) write(o *modelOwner) {
 	w.Number, w.Outcome, w.Seen = len(m.lives), audit.Done, o.seen.Clone()
 	w.Began, w.Ended = time.Duration(m.now), time.Duration(m.now)
 	local.Wall, local.Write.Timestamp, local.Write.ID = m.now, m.now, version.WriteID{1, byte(w.Number)}
-	local.ReplaceExpired, local.Lives, local.Ordered, local.Hides = true, true, true, true
-	local.FreshStarts = true
+	local.ReplaceExpired = true
 	before, evictions := o.record.set, o.Evictions()
 	o.record, _ = o.applyWrite(o.record, local)
 	after := o.record.set

@@ -120,8 +120,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		return r.applyTransaction(rec, known, actor, w)
 	}
 	result, code := w.Update.Apply(known, types.Stamp{
-		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered,
-		Hides: w.Hides, FreshStarts: w.FreshStarts, Unsure: !w.ReplaceExpired,
+		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Unsure: !w.ReplaceExpired,
 	})
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
@@ -132,15 +131,12 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	// A fallback does not trim: its actor ends with its hint, so it has few amounts of its own.
 	if before := known.Clock.Max(actor); len(w.For) == 0 && result.Set.Clock.Max(actor) > before {
 		durable := func() version.Clock { return r.store.durableClock(w.Key.Data(), rec.set.Clock) }
-		if set, trimmed := types.Trim(result.Set, actor, before, durable); trimmed {
-			result.Set = set
-			result.Delta = version.Siblings{} // without a delta the owners get the whole set
-		}
+		result.Set = types.Trim(result.Set, actor, before, durable)
 	}
 	r.eviction.evictions.ByWrites += uint64(result.Evicted)
 	rec.epoch = actor.Epoch
 	rec.set = result.Set
-	return rec, core.LocalResult{Code: core.CodeOK, Delta: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
+	return rec, core.LocalResult{Code: core.CodeOK, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }
 
 // mintVersion adds a version to a set, and removes the versions that the context covers.

@@ -19,10 +19,10 @@ func changeOf(typ types.Type, action types.Action, field string) core.LocalWrite
 }
 
 // countField adds to the field f, and returns the set that the other owners get.
-func (h *harness) countField(n int64, ordered bool) version.Siblings {
+func (h *harness) countField(n int64) version.Siblings {
 	h.t.Helper()
 	w := changeOf(types.Map, types.Add, "f")
-	w.Update.Changes[0].Number, w.Ordered = n, ordered
+	w.Update.Changes[0].Number = n
 	res := h.Write(w, &h.out)
 	if res.Code != core.CodeOK {
 		h.t.Fatal(res.Code)
@@ -31,29 +31,34 @@ func (h *harness) countField(n int64, ordered bool) version.Siblings {
 	return res.Set
 }
 
-func absorbedInOrder(t *testing.T) string  { return lateStateOfShare(t, true) }
-func absorbedTogether(t *testing.T) string { return lateStateOfShare(t, false) }
+func absorbedInOrder(t *testing.T) string {
+	return lateStateOfShare(t, func(set version.Siblings) version.Siblings { return set })
+}
+
+func absorbedTogether(t *testing.T) string {
+	return lateStateOfShare(t, func(set version.Siblings) version.Siblings { return withoutOrder(withoutLives(set)) })
+}
 
 // A counts 100. In its second start it puts a field, and counts 10, and then 5 that only B gets. In its third start it
-// counts 1 before and after its first actor is removed. ordered is the format of the first two starts.
-func lateStateOfShare(t *testing.T, ordered bool) string {
+// counts 1 before and after its first actor is removed. stored returns a set as the first two starts have stored it.
+func lateStateOfShare(t *testing.T, stored func(version.Siblings) version.Siblings) string {
 	a, b := newHarness(t), newNamedHarness(t, "b")
-	first := a.countField(100, ordered).Clock
+	first := a.countField(100).Clock
 	a.restart(2)
 	a.update(types.Map, types.Change{Action: types.Put, Field: []byte("name")})
-	a.countField(10, ordered)
-	disk := a.store.Clone()
-	b.apply(a.countField(5, ordered))
-	a.store = disk
+	disk := stored(a.countField(10))
+	b.apply(stored(a.countField(5)))
+	a = newHarness(t)
 	a.restart(3)
-	b.apply(a.countField(1, true))
+	a.apply(disk)
+	b.apply(a.countField(1))
 	for _, h := range []*harness{a, b} { // the owners remove one after the other
 		h.commit()
 		if h.Drop(newKey("k"), first, &h.out) != 1 {
 			t.Fatal("the first actor is not removed")
 		}
 		if h == a {
-			b.apply(a.countField(1, true))
+			b.apply(a.countField(1))
 		}
 		if _, fields := types.Read(b.read(), 1); len(fields) != 2 || string(fields[0].Value) != "117" {
 			return fmt.Sprintf("the map is %q, want f=117", fields)
@@ -66,32 +71,20 @@ func lateStateOfShare(t *testing.T, ordered bool) string {
 // Then it counts 1 before it hears from B, and 1 afterwards.
 func absorbedBeforeCrash(t *testing.T) string {
 	a := newHarness(t)
-	first := a.countField(100, true).Clock
+	first := a.countField(100).Clock
 	a.restart(2)
-	a.countField(10, true)
+	a.countField(10)
 	disk := a.store.Clone()
 	if a.Drop(newKey("k"), first, &a.out) != 1 {
 		t.Fatal("the first actor is not removed")
 	}
-	atB := a.countField(5, true)
+	atB := a.countField(5)
 	a.store = disk
 	a.restart(3)
-	a.countField(1, true)
+	a.countField(1)
 	a.apply(atB)
-	if _, fields := types.Read(a.countField(1, true), 1); len(fields) != 1 || string(fields[0].Value) != "117" {
+	if _, fields := types.Read(a.countField(1), 1); len(fields) != 1 || string(fields[0].Value) != "117" {
 		return fmt.Sprintf("the map is %q, want f=117", fields)
-	}
-	return ""
-}
-
-// A counts in three starts. The members agree on the format before the third one.
-func orderAfterAgreement(t *testing.T) string {
-	a := newHarness(t)
-	for i, agreed := range []bool{false, false, true} {
-		a.restart(uint64(i + 2))
-		if got := types.HasOrder(a.countField(1, agreed)); got != agreed {
-			return fmt.Sprintf("the share has an order: %t; the members have agreed: %t", got, agreed)
-		}
 	}
 	return ""
 }
@@ -152,7 +145,7 @@ func TestReplaceOldSet(t *testing.T) {
 		{"the second member", changeOf(types.Set, types.Put, "y")},
 	} {
 		a.restart(uint64(i + 2))
-		step.w.Key, step.w.Overwrite, step.w.Lives = newKey("k"), true, true
+		step.w.Key, step.w.Overwrite = newKey("k"), true
 		if code := a.Write(step.w, &a.out).Code; code != core.CodeOK {
 			t.Errorf("%s gets %v", step.name, code)
 		}

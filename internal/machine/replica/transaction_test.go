@@ -23,7 +23,6 @@ func TestTransactionScenarios(t *testing.T) { coretest.RunScenarios(t, transacti
 // transact executes a transaction, and says how its code differs from want.
 func (o *owner) transact(want core.Code, expected []byte, steps ...types.Step) string {
 	defer o.commit()
-	o.hides = true
 	u := &types.Update{Transaction: &types.Transaction{Steps: steps, Expected: expected}}
 	if got := o.try(core.LocalWrite{Update: u}).Code; got != want {
 		return fmt.Sprintf("the transaction ends with %v, want %v. ", got, want)

@@ -18,7 +18,6 @@ func typeScenarios() []coretest.Scenario {
 		{Name: "absorbed-in-order", Bug: "absorb-each", Run: absorbedInOrder},
 		{Name: "absorbed-together", Bug: "absorb-unordered", Run: absorbedTogether},
 		{Name: "absorbed-before-crash", Bug: "count-absorbed-twice", Run: absorbedBeforeCrash},
-		{Name: "order-after-agreement", Bug: "order-early", Run: orderAfterAgreement},
 		{Name: "member-in-each-start", Bug: "limit-used-entries", Run: memberInEachStart},
 		{Name: "removal-with-long-clock", Bug: "limit-removals", Run: removalWithLongClock},
 		{Name: "half-deleted-set", Bug: "delete-half", Run: halfDeletedSet},

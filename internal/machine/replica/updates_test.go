@@ -22,26 +22,10 @@ func members(from, to int) (changes []types.Change) {
 	return changes
 }
 
-// The delta of one more member of a large set is small, and other owners that merge it end with the same set.
-func TestLargeSetsSendChanges(t *testing.T) {
+// A full set refuses another member, but not a removal.
+func TestLimitOfMembers(t *testing.T) {
 	h := newHarness(t)
-	all := h.change(types.Set, members(0, 1000)...)
-	h.commit()
-	others := all.Set
-	for i := range 3 {
-		r := h.change(types.Set, members(1000+i, 1001+i)...)
-		if r.Code != core.CodeOK || r.Number != 1 || r.Delta.Size() > 200 {
-			t.Fatalf("%s, %d members, %d bytes to send", r.Code, r.Number, r.Delta.Size())
-		}
-		var err error
-		if others, err = version.Merge(others, r.Delta); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if !others.Equal(h.read()) {
-		t.Error("the others have another set")
-	}
-	if r := h.change(types.Set, members(0, types.MaxFields)[1003:]...); r.Code != core.CodeOK {
+	if r := h.change(types.Set, members(0, types.MaxFields)...); r.Code != core.CodeOK {
 		t.Fatal(r.Code)
 	}
 	if r := h.change(types.Set, members(types.MaxFields, types.MaxFields+1)...); r.Code != core.CodeSetTooLarge {

@@ -20,7 +20,7 @@ const (
 	DueExpired                // all values of the key have expired; the time is the latest expiry
 	DueDeleted                // the key was deleted at that time
 	DueClock                  // the clock has entries that may be removed; the time is 0
-	DueHidden                 // the first life of a key that stays expires at that time; since FormatHiddenLives
+	DueHidden                 // the first life of a key that stays expires at that time; since release 0.5
 	dueKinds
 )
 

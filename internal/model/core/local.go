@@ -37,14 +37,6 @@ type LocalWrite struct {
 	ClockCode Code
 	// Tie allows the Update in spite of ClockCode, if both of its times agree on what has expired.
 	Tie Tie
-	// Lives says that the members have agreed on FormatLives.
-	Lives bool
-	// Ordered says that the members have agreed on FormatOrderedShares, so a share may store the order of its amounts.
-	Ordered bool
-	// Hides says the same for the births of lives.
-	Hides bool
-	// FreshStarts says that the members have agreed on FormatFreshStarts; see version.Version.IsFreshStart.
-	FreshStarts bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node
@@ -95,12 +87,9 @@ type LocalResult struct {
 	Code Code
 	// Set is the replica's sibling set after the write.
 	Set version.Siblings
-	// Summary and Whole take the place of Set, Delta and Previous if they are not nil.
+	// Summary and Whole take the place of Set and Previous if they are not nil.
 	Summary *version.Summary
 	Whole   *LazySet
-	// Delta is that of an Update, as in types.Result. It is empty if other owners need the whole set. It is sent only while the
-	// members have not agreed on FormatDifferences.
-	Delta version.Siblings
 	// Number is the result of an Update.
 	Number int64
 	// Found is as in Result.

@@ -1,6 +1,6 @@
 // Package expiry answers three questions about the versions of a key: what is visible at a time (visible.go), when the
 // key is due for background work (due.go), and what may be removed (remove.go). The answers follow from the key's lives,
-// which [Of] collects. change.go has what writers must record, and old.go the rules for old formats.
+// which [Of] collects. change.go has what writers must record, and old.go the rules for the data of old releases.
 //
 // # Lives
 //

@@ -34,12 +34,12 @@ type Life struct {
 // Of returns the lives of a set. It is small enough to be inlined, which keeps them on the caller's stack.
 func Of(set version.Siblings) Key { return collect(set, false, make([]Life, 0, UsualLives)) }
 
-// collect is Of with the memory of room. willHide is set for a write after which the set hides.
-func collect(set version.Siblings, willHide bool, room []Life) Key {
-	if !willHide && !set.HasLives() {
+// collect is Of with the memory of room. With alwaysHides, even a set without births hides.
+func collect(set version.Siblings, alwaysHides bool, room []Life) Key {
+	if !alwaysHides && !set.HasLives() {
 		return Key{}
 	}
-	k := Key{Lives: room, Hides: willHide || set.Hides()}
+	k := Key{Lives: room, Hides: alwaysHides || set.Hides()}
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if v.IsDelete() {

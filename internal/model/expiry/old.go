@@ -2,14 +2,14 @@ package expiry
 
 import "github.com/dynamo-kv/dynamo/internal/model/version"
 
-// bornUnknown is the birth of a life that began before core.FormatHiddenLives. Such a life extends no other life, and none extends it.
+// bornUnknown is the birth of a life that began before release 0.5. Such a life extends no other life, and none extends it.
 const bornUnknown = 1
 
 // HasBirth reports whether v says when its life began. Only such a life needs links.
 func HasBirth(v *version.Version) bool { return v.Born > bornUnknown }
 
-// oldExpiryOf is ExpiryOf for a life without an expiry version, if the life has no name (before core.FormatLives) or its key does not
-// hide (before core.FormatHiddenLives). Each version then has its own expiry. A share without one expires with the rest of the counter, if
+// oldExpiryOf is ExpiryOf for a life without an expiry version, if the life has no name (release 0.2) or its key does not
+// hide (before release 0.5). Each version then has its own expiry. A share without one expires with the rest of the counter, if
 // it was written before that time and its life has no put. Otherwise a counter that two nodes have begun at once would never expire.
 func (k *Key) oldExpiryOf(v *version.Version, l *Life) (expires int64) {
 	isShare := v.Kind == version.Count && l.isCounter()

@@ -32,9 +32,16 @@ type View struct {
 	lapsed int64 // see hasLapsed
 }
 
-// At returns the view of a set at a time. willHide is set for a write after which the set hides.
-func At(set version.Siblings, at int64, willHide bool) View {
-	k := collect(set, willHide, make([]Life, 0, UsualLives))
+// At returns the view of a set at a time.
+func At(set version.Siblings, at int64) View { return viewOf(Of(set), set, at) }
+
+// ForChange is At for a change of members, fields or shares. In this view the data of old releases hides too, so the change
+// leaves its expired content alone.
+func ForChange(set version.Siblings, at int64) View {
+	return viewOf(collect(set, true, make([]Life, 0, UsualLives)), set, at)
+}
+
+func viewOf(k Key, set version.Siblings, at int64) View {
 	if k.Hides {
 		at = max(at, k.latestBirth(at))
 	}

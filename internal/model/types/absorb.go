@@ -6,24 +6,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// HasOrder reports whether a set has a share that needs core.FormatOrderedShares.
+// HasOrder reports whether a set has a share that stores the order of its amounts.
 func HasOrder(set version.Siblings) bool {
 	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
 		return v.Kind == version.Count && len(v.Data) > 0 && v.Data[0]&hasOrder != 0
 	})
 }
 
-// nextGeneration returns the generation of a new share that carries the earlier ones. Unless ordered is set, it repeats the
-// highest of their generations, which is 0 until the members have agreed on the format.
-func nextGeneration(earlier []share, ordered bool) (generation uint64) {
-	step := uint64(0)
-	if ordered {
-		// All members can read a generation. An earlier release would take such a share for malformed, and its next
-		// change would remove the share with its count.
-		step = 1
-	}
+// nextGeneration returns the generation of a new share that carries the earlier ones.
+func nextGeneration(earlier []share) (generation uint64) {
 	for i := range earlier {
-		generation = max(generation, earlier[i].generation+step)
+		generation = max(generation, earlier[i].generation+1)
 	}
 	return generation
 }

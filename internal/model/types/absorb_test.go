@@ -18,7 +18,7 @@ import (
 // pin puts a field that stays, so the present actor of the node never leaves the clock.
 func (c *counted) pin(t fatal, n *countedNode) {
 	u := Update{Type: Map, Changes: []Change{{Action: Put, Field: fmt.Append(nil, "pin", n.start)}}}
-	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall})
+	r, code := c.apply(n, &u)
 	if code != contract.CodeOK {
 		t.Fatalf("%s", code)
 	}
@@ -76,7 +76,7 @@ func TestAbsorbModel(t *testing.T) {
 		}
 		upgrade := rapid.IntRange(0, 12).Draw(t, "starts before the upgrade")
 		for start := range 24 {
-			c.unordered = start < upgrade
+			c.old = start < upgrade
 			maybe("put a field", func() { c.pin(t, n) })
 			if rapid.IntRange(0, 7).Draw(t, "hear a peer") == 5 {
 				n.receive(t, peer().state)
@@ -88,7 +88,7 @@ func TestAbsorbModel(t *testing.T) {
 			maybe("forget", c.removeEntriesInUse)
 			maybe("add", add)
 			// Only a share with an order counts exactly if a crash brings removed clock entries back.
-			if c.unordered || rapid.Bool().Draw(t, "sync") {
+			if c.old || rapid.Bool().Draw(t, "sync") {
 				disk = n.state
 			}
 			maybe("lose an increment", func() {

@@ -39,7 +39,7 @@ type field struct {
 // read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
 // needed; nil: all of them.
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
-	c := content{View: expiry.At(set, at, false)}
+	c := content{View: expiry.At(set, at)}
 	c.read(set, as, wants)
 	return c
 }
@@ -105,7 +105,7 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 
 // findLife finds the life that changes continue. Several are visible if nodes have begun the key at the same time.
 func (c *content) findLife(set version.Siblings) {
-	visible := make(map[version.Life]int64) // the latest expiry of each life; in old formats its versions can differ
+	visible := make(map[version.Life]int64) // the latest expiry of each life; in the data of old releases its versions can differ
 	var previous *version.Version           // most members and fields have the life and the expiry of the previous one
 	for i := range set.Versions {
 		v := &set.Versions[i]
@@ -204,16 +204,6 @@ func (f *field) hiddenShares() (shares []share) {
 		}
 	}
 	return shares
-}
-
-// written returns when the field was last written, in Unix nanoseconds.
-func (f *field) written() (at int64) {
-	for i := range f.versions {
-		if f.versions[i].IsLive() {
-			at = max(at, f.versions[i].Timestamp)
-		}
-	}
-	return at
 }
 
 // value returns the value of the field. exists is false if it was deleted.

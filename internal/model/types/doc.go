@@ -24,7 +24,7 @@
 //
 // A node that has not heard of the removal of a field may continue its share, and only that node
 // knows that it has not. So if a key has more than 1,000 remnants, each owner removes its own
-// amounts from them, once in 1,000 versions that it mints, and sends the whole key (Trim). It
+// amounts from them, once in 1,000 versions that it mints (Trim). It
 // leaves the amounts of the fields that existed when it last did so, and of about 2,000 more.
 // Amounts of an earlier start or of a fallback go when a round has removed their clock entry.
 package types

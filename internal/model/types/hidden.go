@@ -49,7 +49,6 @@ func (r *Result) evict(expiries []int64, s *Stamp) {
 	} else {
 		r.Set = r.Set.WithoutVersions(context)
 	}
-	r.Delta = version.Siblings{} // the other owners may have earlier versions of these lives
 	r.Evicted += len(lives)
 }
 

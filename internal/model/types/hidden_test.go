@@ -16,7 +16,7 @@ func TestRemovableLivesOutlastEvictions(t *testing.T) {
 	countInWindows := func(n int) {
 		for range n {
 			wall += window
-			stamp := Stamp{Actor: version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: wall, Expires: wall + window/2, Lives: true, Hides: true}
+			stamp := Stamp{Actor: version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: wall, Expires: wall + window/2}
 			r, code := (&Update{Type: Value, Changes: []Change{{Action: Add, Number: 1}}}).Apply(set, stamp)
 			if code != contract.CodeOK {
 				t.Fatal(code)

@@ -10,7 +10,7 @@ import (
 // chooseLife returns the name that the versions of a change get.
 func (w *writer) chooseLife() version.Life {
 	switch {
-	case !w.stamp.Lives, w.content.life == version.Unnamed:
+	case w.content.life == version.Unnamed:
 		return 0
 	case w.content.life != 0:
 		return w.content.life
@@ -28,7 +28,7 @@ func (w *writer) chooseLife() version.Life {
 // chooseBirth sets the birth that the versions of a change get. They also get their life's own expiry, and not that of other lives.
 func (w *writer) chooseBirth() {
 	switch l := w.content.Find(w.life); {
-	case !w.stamp.Hides || w.life == 0:
+	case w.life == 0:
 	case l != nil:
 		w.born, w.stamp.Expires = l.Born, l.Own
 	default:
@@ -54,11 +54,6 @@ func (w *writer) linkLives(ttlFollows bool) {
 // refuseOldTTLs writes the expiry version that protects a new life from the TTLs of the emptied key.
 func (w *writer) refuseOldTTLs() {
 	never := w.stamp.expiryVersion(w.life)
-	if !w.stamp.FreshStarts {
-		// All members must compute the same expiry, and older ones know only a removed TTL, which refuses new TTLs too.
-		w.writes = append(w.writes, never)
-		return
-	}
 	never.Timestamp = w.content.LatestTTLChange()
 	w.writes = slices.Insert(w.writes, 0, never) // it gets the dot that names the life
 }
@@ -77,15 +72,10 @@ func (w *writer) spares(v *version.Version) bool {
 
 // expire sets when a key expires. It writes one version without data for each life that has not expired, and replaces only
 // the expiry versions of these lives.
-//
-// The result has no Delta, because an owner that has dropped the data at an earlier expiry needs the whole key.
 func expire(set version.Siblings, s Stamp) Result {
-	if !s.Lives {
-		// The members have not agreed on expiry versions yet. Only then is the content written again, because that
-		// competes with concurrent writes: it can lose an increment, undo a delete, or replace a sibling.
-		return writeAgain(set, s)
-	}
-	c := content{View: expiry.At(set, s.Wall, false)}
+	// The content is not written again with the new expiry, because that competes with concurrent writes: it can lose an
+	// increment, undo a delete, or replace a sibling.
+	c := content{View: expiry.At(set, s.Wall)}
 	var lives []version.Life
 	for i := range set.Versions {
 		v := &set.Versions[i]
@@ -97,21 +87,4 @@ func expire(set version.Siblings, s Stamp) Result {
 		return Result{Set: set}
 	}
 	return Result{Set: c.Expire(set, lives, s.Actor, s.expiryVersion(0)), Number: 1}
-}
-
-// writeAgain sets when a key expires in a form that members without core.FormatLives read: it writes all fields again with
-// the expiry. They keep their times, so a field that another node changes meanwhile is still newer.
-func writeAgain(set version.Siblings, s Stamp) Result {
-	w := writer{set: set, stamp: s, content: read(set, s.Wall, None, nil)}
-	number := int64(0)
-	for name, f := range w.content.fields {
-		text, exists := f.value(w.set.Clock)
-		if exists {
-			number = 1
-			w.stamp.Wall = f.written()
-			w.replace(f, &part{typ: w.content.typ, field: []byte(name), hasText: true, text: text})
-		}
-	}
-	slices.SortFunc(w.writes, func(a, b version.Write) int { return slices.Compare(a.Data, b.Data) })
-	return w.result(number)
 }

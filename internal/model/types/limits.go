@@ -32,8 +32,8 @@ func FieldsOverLimit(set version.Siblings, at int64) int {
 // A remnant is what a counter in a map leaves when it is removed or has expired: a version that says how much of each
 // share is gone. Readers need it if a node has continued its share without knowing that.
 const (
-	// keptRemnants is how many remnants a key may have before Trim removes any. Below it they cost less than sending
-	// the whole key.
+	// keptRemnants is how many remnants a key may have before Trim removes any. Below it they cost too little to
+	// justify the search.
 	keptRemnants = 1000
 	// trimInterval is after how many of its versions an actor looks for remnants to remove, which decodes them all.
 	trimInterval = 1000
@@ -42,23 +42,22 @@ const (
 func isRemnant(v *version.Version) bool { return v.Kind == version.Count && !v.IsLive() }
 
 // Trim removes from the remnants of a map what nobody can need any more. An owner calls it with the result of each of
-// its updates, and the highest counter that its actor had before. If trimmed is true, the other owners must get the whole
-// set: only its clock covers all states of the shares whose remnants are gone.
+// its updates, and the highest counter that its actor had before.
 //
 // Only the actor of a share knows that it has not continued it. So each actor removes its own amounts, and those of actors
 // that a round has removed from the clock. The amounts of an actor grow only while it counts, so they are bounded.
 //
 // durable returns the clock that the key has on the owner's disk. Newer remnants stay, because after a crash the owner could
 // find its share again, and carry it into a new one.
-func Trim(set version.Siblings, actor version.Actor, before uint64, durable func() version.Clock) (_ version.Siblings, trimmed bool) {
+func Trim(set version.Siblings, actor version.Actor, before uint64, durable func() version.Clock) version.Siblings {
 	if !needsTrim(set, actor, before) {
-		return set, false
+		return set
 	}
 	return trim(set, actor, durable())
 }
 
 // trim drops the actor's amounts from the remnants of a map's removed fields. durable covers what is on this node's disk.
-func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ version.Siblings, trimmed bool) {
+func trim(set version.Siblings, actor version.Actor, durable version.Clock) version.Siblings {
 	counting := make(map[string]bool) // fields with a live share, which may continue or carry a removed one
 	for i := range set.Versions {
 		if v := &set.Versions[i]; v.Kind == version.Count && v.IsLive() {
@@ -94,10 +93,10 @@ func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ v
 		}
 	}
 	if len(replaced) == 0 {
-		return set, false
+		return set
 	}
 	set, _ = set.PutAll(version.ClockOfDots(replaced), actor, writes)
-	return set, true
+	return set
 }
 
 // needsTrim reports whether a set has many remnants, and it is time to look at them: the actor is new, has completed

@@ -15,7 +15,7 @@ import (
 func (c *counted) changeField(t fatal, n *countedNode, action Action, delta int64) {
 	c.wall++
 	u := Update{Type: Map, Changes: []Change{{Action: action, Field: []byte("f"), Number: delta}}}
-	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall, Ordered: !c.unordered})
+	r, code := c.apply(n, &u)
 	if code != contract.CodeOK {
 		t.Fatalf("%s", code)
 	}
@@ -41,7 +41,7 @@ func TestTrimModel(t *testing.T) {
 			"trim": func(*rapid.T) {
 				n := node()
 				n.save()
-				n.set, _ = trim(n.set, c.actor(n), n.earlier[0].set.Clock)
+				n.set = trim(n.set, c.actor(n), n.earlier[0].set.Clock)
 			},
 			"sync": func(*rapid.T) { node().earlier = nil },
 			"merge": func(t *rapid.T) {
@@ -77,13 +77,14 @@ func TestTrimModel(t *testing.T) {
 	})
 }
 
-// The shares of a map that has expired are remnants too. The node that trims keeps only those of other nodes.
+// The shares of an expired map that a release before 0.5 has stored are remnants too. The node that trims keeps only
+// those of other nodes.
 func TestTrimExpiredShares(t *testing.T) {
 	c := newCounted()
 	n0, n1 := &c.nodes[0], &c.nodes[1]
 	apply := func(n *countedNode, set version.Siblings, change Change, expires int64) version.Siblings {
 		u := Update{Type: Map, Changes: []Change{change}}
-		r, code := u.Apply(set, Stamp{Actor: c.actor(n), Wall: 1, Expires: expires, Lives: true})
+		r, code := u.Apply(set, Stamp{Actor: c.actor(n), Wall: 1, Expires: expires})
 		if code != contract.CodeOK {
 			t.Fatal(code)
 		}
@@ -91,8 +92,12 @@ func TestTrimExpiredShares(t *testing.T) {
 	}
 	set := apply(n0, version.Siblings{}, Change{Action: Add, Field: []byte("own"), Number: 1}, 0)
 	set = apply(n1, set, Change{Action: Add, Field: []byte("other"), Number: 1}, 0)
-	set = expiry.Drop(apply(n0, set, Change{Action: Expire}, 5), 5)
-	set, _ = trim(set, c.actor(n0), set.Clock)
+	set = apply(n0, set, Change{Action: Expire}, 5)
+	for i := range set.Versions {
+		set.Versions[i].Born = 0
+	}
+	set = expiry.Drop(set, 5)
+	set = trim(set, c.actor(n0), set.Clock)
 	var left []string
 	for i := range set.Versions {
 		if v := &set.Versions[i]; isRemnant(v) {

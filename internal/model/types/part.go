@@ -49,7 +49,7 @@ type amount struct {
 	// share has seen it.
 	before int64
 	// generation orders the shares of a node. It is the same in all states of a share, and not below that of any amount
-	// that the share has ever carried. It is 0 in shares that began without core.FormatOrderedShares. Amounts that were seen do
+	// that the share has ever carried. It is 0 in shares that began before release 0.5. Amounts that were seen do
 	// not store it.
 	generation uint64
 	// absorbed is the number of amounts in before. It is stored only together with the generation.
@@ -66,7 +66,7 @@ type share struct {
 	amount
 	carried []amount     // sorted by actor
 	life    version.Life // of its version
-	// ofOneLife is set for a share that carries only shares of its own life. All shares do so since core.FormatOrderedShares.
+	// ofOneLife is set for a share that carries only shares of its own life. All shares do so since release 0.5.
 	ofOneLife bool
 }
 
@@ -96,7 +96,7 @@ const (
 	hasText  = 1 << 2
 	hasShare = 1 << 3
 	hasSeen  = 1 << 4
-	hasOrder = 1 << 5 // since core.FormatOrderedShares; without it all generations are 0
+	hasOrder = 1 << 5 // since release 0.5; without it all generations are 0
 	allFlags = typeBits | hasText | hasShare | hasSeen | hasOrder
 )
 

@@ -109,20 +109,3 @@ func TestDeletesOfCarriedAmounts(t *testing.T) {
 		c.check(t)
 	}
 }
-
-// A node that has only the latest change of a counter keeps what earlier deletes have seen.
-func TestDeleteAfterDelta(t *testing.T) {
-	c := newCounted()
-	n0, n1, n2 := &c.nodes[0], &c.nodes[1], &c.nodes[2]
-	c.add(t, n0, 10)
-	n1.state = n0.state
-	c.delete(n1)
-	n2.state = state{c.add(t, n1, 100), n1.seen}
-	c.delete(n2)
-	c.add(t, n0, 1) // n0 has not seen the deletes
-	c.agree()
-	c.check(t)
-	if sum, _ := n0.seen.sum(); sum != 1 {
-		t.Errorf("the sum is %d, want 1", sum)
-	}
-}

@@ -26,8 +26,7 @@ type Transaction struct {
 	Expected []byte
 	// Waited is for how long the sender has tried to meet Expected. The transaction that has waited longest goes first.
 	Waited time.Duration
-	// Reads has the fields that the sender needs in the snapshot, beside those that the steps change. nil: it needs all. Messages may
-	// have them only since core.FormatSummaries.
+	// Reads has the fields that the sender needs in the snapshot, beside those that the steps change. nil: it needs all.
 	Reads Names
 }
 

@@ -163,14 +163,6 @@ type Stamp struct {
 	Wall  int64 // Unix nanoseconds
 	// Expires is when the key expires. If it is 0, an update with Expire removes the expiry, and other updates keep it.
 	Expires int64
-	// Lives says that all members read named lives, and expiries that are versions of their own.
-	Lives bool
-	// Ordered says that all members read the order of the amounts that a share carries.
-	Ordered bool
-	// Hides says that all members read the births of lives, and keep expired content hidden.
-	Hides bool
-	// FreshStarts says that all members know version.Version.IsFreshStart.
-	FreshStarts bool
 	// Unsure says that the clock was not compared with others. What has expired by it is not replaced.
 	Unsure bool
 }
@@ -178,9 +170,6 @@ type Stamp struct {
 // Result is the result of an update.
 type Result struct {
 	Set version.Siblings
-	// Delta has only the changed versions, and its clock covers only these and the ones that they replace or have
-	// amounts of. Merging it into the set before the update yields Set.
-	Delta version.Siblings
 	// Number is the new number after Add. Otherwise it is the number of fields that were created, removed, or
 	// given an expiry.
 	Number int64
@@ -193,8 +182,6 @@ type Result struct {
 // Apply applies the update to the versions of a key. If it returns another code than CodeOK, nothing has changed.
 // An update without an effect, such as the removal of a missing field, creates no version.
 func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
-	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
-	s.Hides = s.Hides || set.Hides()
 	if u.IsExpire() {
 		return expire(set, s), contract.CodeOK
 	}
@@ -205,10 +192,7 @@ func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
 
 	// The change and its TTL are one write. If the TTL needed a second request, a client that fails between the two
 	// would leave a key that never expires.
-	if withTTL := expire(r.Set, s); withTTL.Number > 0 {
-		r.Set = withTTL.Set
-		r.Delta = withTTL.Delta
-	}
+	r.Set = expire(r.Set, s).Set
 	return r, code
 }
 
@@ -219,7 +203,7 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 		last[string(u.Changes[i].Field)] = i
 	}
 	wants := func(name []byte) bool { _, found := last[string(name)]; return found }
-	w := writer{set: set, stamp: s, content: content{View: expiry.At(set, s.Wall, s.Hides)}}
+	w := writer{set: set, stamp: s, content: content{View: expiry.ForChange(set, s.Wall)}}
 	w.content.read(set, u.Type, wants)
 	if w.content.typ != u.Type {
 		return Result{}, contract.CodeWrongType
@@ -241,7 +225,7 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 		}
 		number += n
 	}
-	if len(w.writes) == 0 || !s.Hides {
+	if len(w.writes) == 0 {
 		return w.result(number), contract.CodeOK
 	}
 	w.linkLives(s.Expires != 0)
@@ -278,13 +262,12 @@ type writer struct {
 	set      version.Siblings
 	stamp    Stamp
 	content  content
-	life     version.Life   // of the writes
+	life     version.Life   // of the writes; 0: they continue version.Unnamed
 	born     int64          // of that life; 0: the writes have none
 	shrunk   []version.Life // from which members or fields are replaced
 	replaced []version.Dot
 	writes   []version.Write
-	amounts  []amount // of earlier versions, which the writes keep
-	growth   int      // fields that were created, less those that were removed
+	growth   int // fields that were created, less those that were removed
 }
 
 // change applies one change, and returns what it adds to the result's number.
@@ -346,7 +329,6 @@ func (w *writer) replace(f *field, p *part) {
 }
 
 func (w *writer) write(p *part) {
-	w.amounts = append(append(w.amounts, p.seen...), p.share.carried...)
 	out := version.Write{ID: w.stamp.ID, Timestamp: w.stamp.Wall, Expires: w.stamp.Expires, Kind: version.Part, Life: w.life, Born: w.born}
 	if p.counts || len(p.seen) > 0 {
 		out.Kind = version.Count
@@ -406,21 +388,6 @@ func (w *writer) result(number int64) Result {
 		}
 	}
 	context := version.ClockOfDots(w.replaced).Join(version.DotsOf(w.content.SurplusExpiries(w.set)))
-	r := Result{Number: number, Grows: w.growth > 0}
-	var first uint64
-	r.Set, first = w.set.PutAll(context, w.stamp.Actor, w.writes)
-	r.Delta = r.Set.Minted(w.stamp.Actor, first, context.Join(w.counted()))
-	return r
-}
-
-// counted returns the versions whose amounts the writes keep. A node that gets only the delta needs them in its
-// clock. Otherwise it would drop the amounts, because it would take their versions for removed.
-func (w *writer) counted() version.Clock {
-	dots := make([]version.Dot, 0, len(w.amounts))
-	for i := range w.amounts {
-		if d := (version.Dot{Actor: w.amounts[i].actor, Counter: w.amounts[i].at}); w.set.Clock.Covers(d) {
-			dots = append(dots, d)
-		}
-	}
-	return version.ClockOfDots(dots)
+	set, _ := w.set.PutAll(context, w.stamp.Actor, w.writes)
+	return Result{Set: set, Number: number, Grows: w.growth > 0}
 }

@@ -203,7 +203,7 @@ func TestCounterExpires(t *testing.T) {
 	b.incr(2)
 	a.expire(0, 1)
 	exchange(a, b, "value =2")
-	if a.set.Versions[0].Expires != 0 {
+	if ExpiryOf(a.set, a.wall) != 0 {
 		t.Errorf("it still ends: %s", describe(a.set))
 	}
 }
@@ -294,7 +294,7 @@ func TestCountAfterADroppedExpiryStays(t *testing.T) {
 	a, _ := replicas(t)
 	a.write(version.Write{Data: []byte("5"), Expires: 1000})
 	u := Update{Type: Value, Changes: []Change{{Action: Add, Number: 1}}}
-	result, code := u.Apply(expiry.Drop(a.set, 2000), Stamp{Actor: a.actor(), Wall: 500, Lives: true, Unsure: true})
+	result, code := u.Apply(expiry.Drop(a.set, 2000), Stamp{Actor: a.actor(), Wall: 500, Unsure: true})
 	if code != contract.CodeOK {
 		t.Fatal(code)
 	}

@@ -37,12 +37,12 @@ const formatVersion = 1
 const (
 	flagTombstone = 1 << iota
 	flagWriteID
-	flagExpires // since core.FormatExpiry, and the next one too
+	flagExpires // since release 0.2, and the next one too
 	flagDropped
-	flagPart // since core.FormatTypes, and the next one too
+	flagPart // since release 0.2, and the next one too
 	flagCount
-	flagLife    // since core.FormatLives, and flagsExpiry too
-	flagBorn    // since core.FormatHiddenLives
+	flagLife    // since release 0.3, and flagsExpiry too
+	flagBorn    // since release 0.5
 	flagsExpiry = flagPart | flagCount
 )
 

@@ -11,8 +11,8 @@ import (
 type Life uint64
 
 const (
-	// Unnamed is the life of all parts and counts without a name. Nodes write such versions until the members have
-	// agreed on core.FormatLives.
+	// Unnamed is the life of all parts and counts without a name. Release 0.2 has written such versions, and changes
+	// of their keys continue this life.
 	Unnamed Life = 1
 	// OwnLife marks a count that a put has written. Like each whole value, it begins the life that its dot names.
 	OwnLife Life = 2
@@ -56,7 +56,7 @@ func (v *Version) fitsLife() bool {
 	return v.Life == 0 || v.Kind != Value && !v.Tombstone
 }
 
-// HasLives reports whether s has a version that needs core.FormatLives.
+// HasLives reports whether s has a version that names its life.
 func (s Siblings) HasLives() bool {
 	return slices.ContainsFunc(s.Versions, func(v Version) bool { return v.Life != 0 })
 }
@@ -81,8 +81,8 @@ func (v *Version) IsFreshStart() bool {
 	return v.Kind == Expiry && v.Expires == 0 && v.Born == 0 && v.Life == SetOrMapLife(v.Dot)
 }
 
-// Hides reports whether expiry only hides the members, fields and shares of s. That begins with the first change under
-// core.FormatHiddenLives.
+// Hides reports whether expiry only hides the members, fields and shares of s. That begins with the first change by
+// release 0.5 or later.
 func (s Siblings) Hides() bool {
 	for i := range s.Versions {
 		if s.Versions[i].Born != 0 {

@@ -22,7 +22,7 @@ type Version struct {
 	Dropped   bool    // the value has expired, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
-	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before core.FormatHiddenLives
+	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5
 	Data      []byte // immutable
 }
 
@@ -405,13 +405,6 @@ func (s Siblings) PutAll(ctx Clock, a Actor, writes []Write) (Siblings, uint64) 
 // indexOf returns the index of the first of the sorted versions whose dot is not below d.
 func indexOf(versions []Version, d Dot) int {
 	return sort.Search(len(versions), func(i int) bool { return versions[i].Dot.Compare(d) >= 0 })
-}
-
-// Minted returns the versions of an actor from a counter on, with a clock that covers only these and replaced.
-func (s Siblings) Minted(a Actor, first uint64, replaced Clock) Siblings {
-	from, to := indexOf(s.Versions, Dot{Actor: a, Counter: first}), indexOf(s.Versions, Dot{Actor: a, Counter: MaxCounter + 1})
-	versions := slices.Clone(s.Versions[from:to]) // a copy, so that it does not keep the whole set in memory
-	return Siblings{Clock: replaced.Join(DotsOf(versions)), Versions: versions}
 }
 
 // Since returns the difference between an earlier state of a key and s: the new versions, with a clock that covers these and the

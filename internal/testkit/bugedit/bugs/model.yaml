@@ -33,15 +33,18 @@
   search: {seeds: 60, checkers: [stays gone], first: [1]}
   edits:
     - in: model/types.Update.Apply
-      skip: if withTTL
+      skip: r.Set = expire
 
 - name: end-writes-again
   mistake: A change of the expiry writes the whole content again.
   search: {seeds: 60, checkers: [not lost], first: [4]}
   edits:
     - in: model/types.expire
-      condition: '!s.Lives'
-      code: 'true'
+      start: >-
+        w := writer{set: set, stamp: s, content: read(set, s.Wall, None, nil)};
+        typ, fields := w.content.shown(set.Clock);
+        for _, f := range fields { w.replace(w.content.field(f.Name), &part{typ: typ, field: f.Name, hasText: true, text: f.Value}) };
+        return w.result(int64(min(1, len(fields))))
 
 - name: one-life
   mistake: A change of a missing key begins no new life.
@@ -220,13 +223,6 @@
   edits:
     - in: model/types.latest
       skip: if hasAbsorbedSince
-
-- name: order-early
-  mistake: A share stores the order of its amounts before all members can read it.
-  edits:
-    - in: model/types.nextGeneration
-      condition: ordered
-      code: 'true'
 
 - name: drop-hidden-type
   mistake: A change of a key that has two types removes the hidden one.
