@@ -54,9 +54,6 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 	}
 	isLarge := size > LargeSetBytes
 	if r.c.view.Agreed < core.FormatDifferences {
-		if isLarge && !res.Delta.IsEmpty() && !r.standsIn {
-			return replication{set: res.Delta} // an owner that has missed an earlier change cannot notice that
-		}
 		return whole
 	}
 	if !isLarge && (r.Update.IsTransaction() || r.hasOtherWriters(now, res.Previous)) {

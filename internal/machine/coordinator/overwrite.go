@@ -114,7 +114,6 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bo
 	}
 	res := r.c.local.Write(core.LocalWrite{
 		For: w.hintsFor(), Key: r.Key, Context: c.known.Clock, Known: c.known, Earlier: core.EarlierIncomplete, Wall: int64(now.Wall),
-		Lives: r.c.view.Agreed >= core.FormatLives,
 		Write: version.Write{ID: id, Timestamp: first.Timestamp, Expires: r.Options.Expires, Data: value},
 	}, out)
 	if res.Code != core.CodeOK {

@@ -58,8 +58,7 @@ func (t *restoring) mint(now core.Now) core.Code {
 	t.slice.Items = make([]core.Item, len(t.r.Slice))
 	for i, k := range t.r.Slice {
 		set, code := c.local.MintNew(core.LocalWrite{
-			Hides: c.view.Agreed >= core.FormatHiddenLives,
-			Key:   k.Key, Write: k.Writes[0], More: k.Writes[1:], Wall: int64(now.Wall), Lives: c.view.Agreed >= core.FormatLives,
+			Key: k.Key, Write: k.Writes[0], More: k.Writes[1:], Wall: int64(now.Wall),
 		})
 		if code != core.CodeOK {
 			return code

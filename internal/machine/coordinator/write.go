@@ -90,15 +90,13 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	r := w.r
 	c := w.r.c
-	agreed := max(c.view.Agreed, r.Format()) // the node that has forwarded the request may have heard of the agreement first
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
 		// Changes may come all the time, and a second version would replace those that have seen the first one.
 		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
-		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatOrderedShares, Hides: agreed >= core.FormatHiddenLives,
-		FreshStarts: agreed >= core.FormatFreshStarts,
+		ClockCode: c.clockCode(now),
 		Write: version.Write{
 			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},

@@ -105,7 +105,7 @@ func (m *Machine) hasIndexes() bool {
 func (m *Machine) planTrees() {
 	if g := m.view.Guard; g != nil {
 		self := decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
-		m.trees.SetPartitions(g.Partitions(), m.view.Agreed, func(p ring.Partition) bool { return m.hasIndexes() && g.Owns(self, p) })
+		m.trees.SetPartitions(g.Partitions(), func(p ring.Partition) bool { return m.hasIndexes() && g.Owns(self, p) })
 	}
 }
 

@@ -6,13 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// HasOrder reports whether a set has a share that stores the order of its amounts.
-func HasOrder(set version.Siblings) bool {
-	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
-		return v.Kind == version.Count && len(v.Data) > 0 && v.Data[0]&hasOrder != 0
-	})
-}
-
 // nextGeneration returns the generation of a new share that carries the earlier ones.
 func nextGeneration(earlier []share) (generation uint64) {
 	for i := range earlier {

@@ -7,7 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // formatChecker checks that a node with an earlier release gets and stores only what that release reads, and is not locked out.
@@ -28,7 +27,7 @@ func (c formatChecker) observe(e event) {
 		if e.set.HasLives() {
 			c.checkReads(e.at, core.FormatLives, &e.set)
 		}
-		if types.HasOrder(e.set) || e.set.Hides() {
+		if e.set.Hides() {
 			c.checkReads(e.at, core.FormatOrderedShares, &e.set)
 		}
 		if !e.key.row.IsZero() {

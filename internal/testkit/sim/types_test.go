@@ -129,8 +129,8 @@ func (s *story) getPartly(agreed core.Format, size int) {
 	}
 	s.k.notePartial(agreed, set)
 	first := s.add(set)
-	third := s.addAt("n2", start, s.add(first))
-	got, err := version.Merge(first, third.Delta)
+	second := s.add(first)
+	got, err := version.Merge(first, s.addAt("n2", start, second).Set.Since(second))
 	if err != nil {
 		s.t.Fatal(err)
 	}
