@@ -96,8 +96,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
-		ClockCode: c.clockCode(now), Lives: true, Ordered: true, Hides: true,
-		FreshStarts: true,
+		ClockCode: c.clockCode(now),
 		Write: version.Write{
 			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},

@@ -100,7 +100,7 @@ func (m *Machine) newForest(store core.Store) *forest.Forest {
 func (m *Machine) planTrees() {
 	if g := m.view.Guard; g != nil {
 		self := decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
-		m.trees.SetPartitions(g.Partitions(), core.FormatNewest, func(p ring.Partition) bool { return g.Owns(self, p) })
+		m.trees.SetPartitions(g.Partitions(), func(p ring.Partition) bool { return g.Owns(self, p) })
 	}
 }
 
