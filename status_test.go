@@ -1,16 +1,18 @@
 package dynamo
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
 func publicStatus(st core.ClusterStatus) Status {
-	return statusOf(operator.StatusOf(&st, nodestatus.Policy{}, time.Local), &st)
+	return convertStatus(new(operator.StatusOf(&st, nodestatus.Policy{}, time.Local)))
 }
 
 func TestStatusShowsBreakers(t *testing.T) {
@@ -29,6 +31,26 @@ func TestStatusShowsBackgroundWork(t *testing.T) {
 	want := Background{Throttled: true, Slots: 2, Held: 1, Wanted: 3, BytesPerSecond: 4, P99: time.Second}
 	if got := publicStatus(st).Background; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// JSON has these durations in milliseconds.
+func TestStatusKeepsNanoseconds(t *testing.T) {
+	for _, d := range []time.Duration{0, 1, 1_000_001, 4_350_000, time.Hour + 7} {
+		got := publicStatus(core.ClusterStatus{Background: core.Background{P99: d}, Caches: []core.CacheStatus{{Delay: d}}})
+		if got.Background.P99 != d || got.Caches[0].WriteDelay != d {
+			t.Errorf("%v becomes the p99 %v and the write delay %v", d, got.Background.P99, got.Caches[0].WriteDelay)
+		}
+	}
+}
+
+func TestStatusShowsWhatBlocksTheLayout(t *testing.T) {
+	st := core.ClusterStatus{Layouts: core.LayoutState{Phase: core.PhaseCopy}, Blocking: []id.Node{"n2"}}
+	if got := publicStatus(st).Layout; got.Stable || !slices.Equal(got.Blocked, []string{"n2"}) {
+		t.Errorf("got %+v while the copying waits for n2", got)
+	}
+	if got := publicStatus(core.ClusterStatus{Layouts: core.LayoutState{Phase: core.PhaseDone}}).Layout; !got.Stable || got.Blocked != nil {
+		t.Errorf("got %+v without a change", got)
 	}
 }
 

@@ -18,12 +18,12 @@ type Availability struct {
 	// Ordinary means that reads and writes with the node's settings work for all ordinary keys. This field and Available are
 	// false if the node refuses all TTLs because of its clock.
 	Ordinary bool `json:"ordinary"`
-	// Reduced means that some reads or writes work only with a reduced quorum.
+	// Reduced means that some reads or writes work only with a reduced quorum (--min-r or --min-w).
 	Reduced bool    `json:"reduced,omitzero"`
 	Reads   Margin  `json:"reads"`             // with the node's settings; a read needs at least one filled owner
 	Writes  Margin  `json:"writes"`            // with the node's settings
 	Strict  Margin  `json:"strict"`            // reads and writes with a strict quorum
-	Each    *Margin `json:"each,omitempty"`    // those with the quorum each; only if datacentres have their own copies
+	Each    *Margin `json:"each,omitempty"`    // those with the quorum each; absent unless datacentres have their own copies
 	Guarded *Margin `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
 }
 

@@ -28,7 +28,7 @@ type Cache struct {
 	WriteDelay float64 `json:"write_delay_ms"`
 	// Obstacle says why the cache does not keep its limit: no_majority, catching_up or evictions_fail if it has evicted nothing for
 	// 10 s, or tombstones if the node refuses new keys.
-	Obstacle string `json:"obstacle,omitempty"`
+	Obstacle string `json:"obstacle,omitempty" public:"-"`
 }
 
 // String returns the line for dynamo status.

@@ -11,13 +11,13 @@ import (
 // Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
 // process.
 type Refill struct {
-	Partitions     int    `json:"partitions"`                // the partitions that the node had to copy
-	Left           int    `json:"left"`                      // the partitions that it has not copied yet
-	Bytes          uint64 `json:"bytes"`                     // the size of the keys and values that it has copied
-	BytesLeft      uint64 `json:"bytes_left,omitzero"`       // an estimate; absent until something has been copied
-	BytesPerSecond uint64 `json:"bytes_per_second,omitzero"` // the recent rate
-	SecondsLeft    int64  `json:"seconds_left,omitzero"`     // an estimate; absent if there is none
-	WaitsFor       string `json:"waits_for,omitempty"`       // a member that must answer, and does not
+	Partitions     int    `json:"partitions"`                       // the partitions that the node had to copy
+	Left           int    `json:"left"`                             // the partitions that it has not copied yet
+	Bytes          uint64 `json:"bytes"`                            // the size of the keys and values that it has copied
+	BytesLeft      uint64 `json:"bytes_left,omitzero"`              // an estimate; absent until something has been copied
+	BytesPerSecond uint64 `json:"bytes_per_second,omitzero"`        // the recent rate
+	SecondsLeft    int64  `json:"seconds_left,omitzero" public:"-"` // an estimate; absent if there is none
+	WaitsFor       string `json:"waits_for,omitempty"`              // a member that must answer, and does not
 }
 
 // RefillOf returns the refill of a member, or nil if its disk is filled or there is no such member.

@@ -1,6 +1,10 @@
 // Package nodestatus has the status of a node as JSON. The server sends it at /v1/status,
-// dynamo status prints it, and dynamo.Status is made from it. make docs copies the comments of the
-// fields into docs/fields.md.
+// and dynamo status prints it.
+//
+// To add a field, declare it here and run make docs. That copies it with its comment into docs/fields.md, the OpenAPI
+// description, the console's types and the public type dynamo.Status. A released public field must stay forever; the tag
+// public:"-" keeps a field out of the Go API. A method PublicX gives the public struct a field X with the method's result
+// and comment, in place of the field X if there is one.
 package nodestatus
 
 import (
@@ -21,11 +25,11 @@ type Status struct {
 	Cluster  string   `json:"cluster"`             // 16 hexadecimal digits; empty if the node has no cluster yet
 	Serving  bool     `json:"serving"`             // the node answers clients
 	WaitsFor string   `json:"waits_for,omitempty"` // why it is not serving
-	Members  []Member `json:"members"`             // all members that have not been removed
+	Members  []Member `json:"members"`             // all members that have not been removed, including this node, sorted by ID
 	Layout   Layout   `json:"layout"`
 	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
-	Availability *Availability `json:"availability,omitempty"`
-	Advice       Advice        `json:"advice,omitzero"`
+	Availability *Availability `json:"availability"`
+	Advice       Advice        `json:"advice,omitzero" public:"-"`
 	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// VotersLost means that all voters which this node knows have lost their disks. Nothing is decided until the node reaches
@@ -35,9 +39,11 @@ type Status struct {
 	OtherLine []string `json:"other_line,omitempty"`
 	// Stranded is set if this node reaches no majority of its members, and another cluster answers at the address of one of them.
 	Stranded string `json:"stranded,omitempty"`
-	// NotJoined says why this node does not join the cluster at an address in --join, and what to do.
+	// NotJoined says why this node does not join the cluster at an address in --join, and what to do. That address is in
+	// another cluster, or has other encryption settings.
 	NotJoined string `json:"not_joined,omitempty"`
-	// SetAside has the folders with data that this node has set aside. They may have the only copy of some writes.
+	// SetAside has the folders with data that this node has set aside, because its disk was an old copy or was removed from
+	// the cluster. They may have the only copy of some writes.
 	SetAside []string `json:"set_aside,omitempty"`
 	// Provisional means that this node has a new disk, which may have joined through a node that was removed.
 	Provisional bool `json:"provisional,omitzero"`
@@ -50,19 +56,19 @@ type Status struct {
 	Isolated        bool     `json:"isolated"`         // there are other members, and none is reachable
 	// ClockOffset is this node's wall clock minus the median of the cluster, in seconds. It is absent
 	// if they differ by at most a second.
-	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
-	ClockTied         bool        `json:"clock_tied,omitzero"` // the offset exceeds 10 s, but half of the members share this clock
-	Transition        Transition  `json:"transition"`
-	UnownedPartitions int         `json:"leftovers"` // partitions that this node does not own, but for which it still has keys
+	ClockOffset       float64     `json:"clock_offset_seconds,omitzero" public:"-"`
+	ClockTied         bool        `json:"clock_tied,omitzero" public:"-"` // the offset exceeds 10 s, but half of the members share this clock
+	Transition        Transition  `json:"transition" public:"-"`
+	UnownedPartitions int         `json:"leftovers" public:"-"` // partitions that this node does not own, but for which it still has keys
 	AntiEntropy       AntiEntropy `json:"anti_entropy"`
 	Hints             Hints       `json:"hints"`
 	ReadRepair        ReadRepair  `json:"read_repair"`
 	Forgetting        Forgetting  `json:"forgetting"`
 	Background        Background  `json:"background"`
-	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
-	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
-	Disk              Disk        `json:"disk,omitzero"`     // absent if the node has neither read nor synced lately
-	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
+	Guarded           *Guarded    `json:"guarded,omitempty"`        // absent until the cluster has chosen the owners of guarded keys
+	Room              Room        `json:"room,omitzero"`            // free space, and the limits below which it is low and full; absent if it is not measured
+	Disk              Disk        `json:"disk,omitzero" public:"-"` // absent if the node has neither read nor synced lately
+	TLS               TLS         `json:"tls,omitzero"`             // absent without TLS
 	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and
 	// until an upgrade from release 0.4 is complete.
 	Replication []Replication `json:"replication,omitempty"`
@@ -73,30 +79,30 @@ type Status struct {
 	DifferentCacheLimits map[string]string `json:"different_cache_limits,omitempty"`
 	// DifferentRedisDatabase0 has the --redis-database-0 of each live member. It is absent if they all have the same one.
 	DifferentRedisDatabase0 map[string]int `json:"different_redis_database_0,omitempty"`
-	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
+	// UsersFault says why the node cannot use the file --users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
-	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
-	// all=true in the cluster.
+	// ClientCertificates has the ten certificates that expire first among those that clients of this node use, except those
+	// issued for less than four weeks. With all=true it covers the cluster.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
-	// RedisRefusals has the Redis commands that were refused as unsupported, latest first: at this node, or with all=true
-	// in the cluster.
+	// RedisRefusals has the Redis commands that this node has refused as unsupported, latest first. With all=true it covers
+	// the cluster.
 	RedisRefusals []RedisRefusal `json:"redis_refusals,omitempty"`
-	// RedisOrderWaits has the Redis databases in which most commands have waited for the order of their connection, during
-	// a minute of the last hour: at this node, or with all=true at any node.
+	// RedisOrderWaits has the Redis databases in which most commands at this node have waited for the order of their connection,
+	// during a minute of the last hour; see --redis-unordered. With all=true it covers each node.
 	RedisOrderWaits []RedisOrderWait `json:"redis_order_waits,omitempty"`
 	// SentinelSwitches has the last ten moves of master names that this node has announced to Redis clients, latest first.
 	SentinelSwitches []SentinelSwitch `json:"sentinel_switches,omitempty"`
 	// Unanswered has the members that have not answered, if the request has all=true. Their overdue keys, client certificates and refusals are missing.
-	Unanswered []string `json:"unanswered,omitempty"`
+	Unanswered []string `json:"unanswered,omitempty" public:"-"`
 }
 
 // Guarded is the state of guarded keys, in the opinion of this node.
 type Guarded struct {
-	Partitions int `json:"partitions"`
+	Partitions int `json:"partitions" public:"-"`
 	// Unavailable counts the partitions in which this node cannot reach a majority of the owners, so it refuses their
 	// guarded keys.
-	Unavailable int `json:"unavailable"`
-	// Lost counts those that have lost too many disks. They stay unavailable until an operator accepts the loss.
+	Unavailable int `json:"unavailable" public:"-"`
+	// Lost counts the partitions that have lost too many disks. They stay unavailable until an operator accepts the loss.
 	Lost     int      `json:"lost"`
 	Changing bool     `json:"changing"`          // guarded keys are moving to new owners or disks
 	Copying  []string `json:"copying,omitempty"` // the nodes that have not copied them yet
@@ -105,7 +111,7 @@ type Guarded struct {
 	// Behind has the owners that lack copies, and those that have not compared their keys with the others since startup.
 	Behind []string `json:"behind,omitempty"`
 	// HighestVersion is the highest version that a guarded key can have at present.
-	HighestVersion uint64 `json:"highest_version,string"`
+	HighestVersion uint64 `json:"highest_version,string" public:"-"`
 }
 
 // TLS is what a node knows of its certificate, and of connections without TLS.
@@ -113,7 +119,7 @@ type TLS struct {
 	Until   time.Time `json:"certificate_until,omitzero"` // when others stop accepting the certificate; absent if that is not known
 	Fault   string    `json:"fault,omitempty"`            // why changed files are not used
 	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
-	// Optional means that the node also accepts connections without TLS.
+	// Optional means that the node also accepts connections without TLS (--tls-optional).
 	Optional bool `json:"optional,omitzero"`
 	// LastPlain is when the node last had a connection without TLS. It is absent if there has been none since startup.
 	LastPlain time.Time `json:"last_plain_connection,omitzero"`
@@ -129,7 +135,7 @@ type Member struct {
 	// State is joining, active, leaving, left (it has handed over everything and can be decommissioned) or spare
 	// (it has no partitions until it replaces another member).
 	State      string `json:"state"`
-	Partitions int    `json:"partitions"` // the partitions that the member owns in the newest layout
+	Partitions int    `json:"partitions" public:"-"` // the partitions that the member owns in the newest layout
 	// Breaker is the state of this node's circuit breaker for the member: closed, open or
 	// half-open. It is absent for this node itself.
 	Breaker string `json:"breaker,omitempty"`
@@ -142,12 +148,12 @@ type Member struct {
 	// DiskFull means that the member last reported that it refuses new data.
 	DiskFull bool `json:"disk_full,omitzero"`
 	// Unplaced means that the member's datacentre has no replicas, although other datacentres have their own.
-	Unplaced bool `json:"unplaced,omitzero"`
+	Unplaced bool `json:"unplaced,omitzero" public:"-"`
 	// UsesDatacentre is the datacentre whose replicas answer the member's requests. It is absent unless that is not the
 	// member's own, as while the member moves or waits for its first replicas.
-	UsesDatacentre string `json:"uses_datacentre,omitempty"`
+	UsesDatacentre string `json:"uses_datacentre,omitempty" public:"-"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
-	TooOld bool    `json:"too_old,omitzero"`
+	TooOld bool    `json:"too_old,omitzero" public:"-"`
 	Refill *Refill `json:"refill,omitempty"` // absent unless it is copying its partitions to an empty disk
 	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
 	// acknowledged writes.
@@ -156,15 +162,22 @@ type Member struct {
 
 // Layout is the newest layout.
 type Layout struct {
-	Version    uint64 `json:"version"`
-	Name       string `json:"name"` // number and digest
+	Version    uint64 `json:"version"`         // 0 if there is no layout yet
+	Name       string `json:"name" public:"-"` // number and digest
 	Partitions int    `json:"partitions"`
-	Replicas   int    `json:"replicas"`   // N
-	R          int    `json:"r,omitzero"` // the read quorum of requests that do not choose their own; absent without a layout
-	W          int    `json:"w,omitzero"` // the write quorum of requests that do not choose their own; absent without a layout
-	Phase      string `json:"phase"`      // stable, copying (even when only guarded keys move) or moved
+	Replicas   int    `json:"replicas"`         // N
+	R          int    `json:"r,omitzero"`       // the read quorum of requests that do not choose their own; absent without a layout
+	W          int    `json:"w,omitzero"`       // the write quorum of requests that do not choose their own; absent without a layout
+	Phase      string `json:"phase" public:"-"` // stable, copying (even when only guarded keys move) or moved
 	// Fallbacks is the fallback limit per partition. It is absent if every node may be a fallback.
 	Fallbacks int `json:"fallbacks,omitzero"`
+
+	// The fields below are only for the Go API.
+
+	// Owners is the number of nodes that store each key: N, or fewer in a small cluster.
+	Owners int `json:"-"`
+	// Blocked has the suspected and dead nodes that the copying waits for. It continues when they are back.
+	Blocked []string `json:"-"`
 }
 
 // Transition counts the partitions that this node copies in the current layout change.
@@ -175,26 +188,27 @@ type Transition struct {
 	Blocked []string `json:"blocked,omitempty"`
 }
 
-// AntiEntropy is the progress of anti-entropy on this node.
+// AntiEntropy is the progress of anti-entropy on this node, which compares its replicas with those of the other owners and
+// repairs the differences.
 type AntiEntropy struct {
 	TreesBuilding int       `json:"trees_building"` // partitions whose hash tree is not built yet
-	Pairs         int       `json:"pairs"`          // pairs of a partition and a peer to compare
+	Pairs         int       `json:"pairs"`          // pairs of a partition and a peer that this node compares; of two owners, only one compares
 	Compared      int       `json:"compared"`       // pairs that were compared since the start or the latest layout change
 	Since         time.Time `json:"since,omitzero"` // all pairs were compared after this time; absent before that
 	Repaired      uint64    `json:"keys_repaired"`  // on this node or a peer, since startup
 }
 
-// Hints describes the hints and markers on this node. The counts after Pending are since
+// Hints describes the hints and markers that this node stores for nodes that missed writes. The counts after Pending are since
 // the start of the process.
 type Hints struct {
-	Records   uint64    `json:"records"` // number of keys
+	Records   uint64    `json:"records" public:"-"` // number of keys
 	Bytes     uint64    `json:"bytes"`
 	MaxBytes  uint64    `json:"max_bytes"` // limit for Bytes
 	Pending   []Pending `json:"pending"`
-	Stored    uint64    `json:"stored"`
-	Delivered uint64    `json:"delivered"`
-	Refused   uint64    `json:"refused"` // for lack of space
-	Expired   uint64    `json:"expired"` // markers
+	Stored    uint64    `json:"stored"`    // hints that were stored
+	Delivered uint64    `json:"delivered"` // hints that were delivered
+	Refused   uint64    `json:"refused"`   // hints that were refused, because MaxBytes was reached
+	Expired   uint64    `json:"expired"`   // markers, which have no data, that became too old
 }
 
 // Pending is the number of keys that have hints for a node, or for a whole datacentre.
@@ -205,23 +219,23 @@ type Pending struct {
 
 // ReadRepair counts read repairs since the process started.
 type ReadRepair struct {
-	Sent    uint64 `json:"sent"`    // to other owners
+	Sent    uint64 `json:"sent"`    // to other owners with stale replicas
 	Own     uint64 `json:"own"`     // of this node's own replica
-	Dropped uint64 `json:"dropped"` // left to anti-entropy
+	Dropped uint64 `json:"dropped"` // left to anti-entropy, because there were too many repairs at once
 	Waited  uint64 `json:"waited"`  // blocking reads that waited for a repair
-	Failed  uint64 `json:"failed"`
+	Failed  uint64 `json:"failed"`  // repairs that an owner refused or did not acknowledge in time
 }
 
 // Forgetting counts removed tombstones and clock entries since the process started.
 type Forgetting struct {
-	Reaped    uint64  `json:"reaped"`              // deleted keys that were removed from this node
-	Pruned    uint64  `json:"pruned"`              // clock entries that were removed from this node
-	Waiting   int     `json:"waiting"`             // keys waiting for their removal round to end
-	Cancelled uint64  `json:"cancelled"`           // cancelled rounds of this node
-	BlockedBy Blocker `json:"blocked_by,omitzero"` // the member that blocks all rounds; absent if none does
+	Reaped    uint64  `json:"reaped"`               // deleted keys that were removed from this node
+	Pruned    uint64  `json:"pruned"`               // clock entries that were removed from this node
+	Waiting   int     `json:"waiting"`              // deleted keys that are removed after --tombstone-ttl, unless something changes
+	Cancelled uint64  `json:"cancelled" public:"-"` // cancelled rounds of this node
+	BlockedBy Blocker `json:"blocked_by,omitzero"`  // the member that blocks all rounds; absent if none does
 	// Overdue is the oldest deleted or expired key that should already be removed: on this node, or with all=true in the
 	// cluster. It is absent if there is none.
-	Overdue Overdue `json:"overdue,omitzero"`
+	Overdue Overdue `json:"overdue,omitzero" public:"-"`
 	// Paused says why no key is removed: upgrade (until all members run the new release) or layout (until its change ends).
 	Paused string `json:"paused,omitempty"`
 }
@@ -234,14 +248,14 @@ type Blocker struct {
 
 // Background says how much background work runs on the node.
 type Background struct {
-	Throttled      bool    `json:"throttled"` // Slots is below MaxSlots, because requests are slow
-	Slots          int     `json:"slots"`
-	MaxSlots       int     `json:"max_slots"`
-	Held           int     `json:"held"`             // slots in use
-	Wanted         int     `json:"wanted"`           // slots for which there is work
-	BytesPerSecond int64   `json:"bytes_per_second"` // 0 means no limit
-	P99            float64 `json:"p99_ms"`           // of client requests; 0 means too few requests
-	Threshold      float64 `json:"threshold_ms"`     // P99 above which slots are reduced
+	Throttled      bool    `json:"throttled"` // Slots is below --admission-max-slots, because requests are slow
+	Slots          int     `json:"slots"`     // the current number of slots, each for one piece of work
+	MaxSlots       int     `json:"max_slots" public:"-"`
+	Held           int     `json:"held"`                    // slots in use
+	Wanted         int     `json:"wanted"`                  // slots for which there is work
+	BytesPerSecond int64   `json:"bytes_per_second"`        // what all slots may read and write together; 0 means no limit
+	P99            float64 `json:"p99_ms"`                  // of client requests; 0 means too few requests
+	Threshold      float64 `json:"threshold_ms" public:"-"` // P99 above which slots are reduced
 }
 
 // Disk has the latencies of a node's storage in a recent interval of 5 seconds.
@@ -250,10 +264,10 @@ type Disk struct {
 	Sync float64 `json:"sync_ms"` // the mean time for a sync; 0 if there was none
 }
 
-// Room is the space that the storage has left, and the limits below which it is low and
-// full.
+// Room is the disk space that the storage has left, or the memory with the memory engine, and the limits below which it is
+// low and full. The sizes are in bytes.
 type Room struct {
-	State  string `json:"state"` // plenty, low or full
+	State  string `json:"state"` // plenty, low or full; a full node refuses writes except deletes
 	Free   uint64 `json:"free_bytes"`
 	Total  uint64 `json:"total_bytes"`
 	LowAt  uint64 `json:"low_at_bytes"`
@@ -291,6 +305,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Background: backgroundOf(&st.Background),
 		Guarded:    guardedOf(&st),
 	}
+	out.Layout.Blocked = out.Transition.Blocked
 	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
 	out.Caches = cachesOf(&st)
 	out.DifferentCacheLimits = differentValues(&st, func(m *core.Member) string { return m.CacheLimits })
@@ -304,6 +319,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		out.Layout.Partitions = newest.Partitions()
 		out.Layout.Replicas = newest.Replicas()
 		out.Layout.Fallbacks = newest.FallbackLimit()
+		out.Layout.Owners = newest.OwnerCount()
 	}
 	if st.ClockOffset.Abs() > core.NormalClockError {
 		out.ClockOffset = st.ClockOffset.Round(time.Millisecond).Seconds()
