@@ -9,15 +9,19 @@ web-fmt: web/node_modules ## format the TypeScript and CSS in web
 	@cd web && npx biome check --write
 
 .PHONY: web-lint
-web-lint: web/node_modules ## check the types and the style of the TypeScript and CSS in web
-	@cd web && npx tsc && npx biome check --error-on-warnings
+web-lint: web/node_modules ## check the types and the style of the TypeScript and CSS in web, and that the console's API types are up to date
+	@cd web && node apitypes/generate.mjs --check && npx tsc && npx biome check --error-on-warnings
 
 .PHONY: web-check
 web-check: web/node_modules ## check that the console's bundle is up to date and has only our sources, and test the pages in Chromium
 	@cd web && $(GO) test -count=1 ./...
 
+.PHONY: web-types
+web-types: web/node_modules ## generate the console's API types from the OpenAPI description; make docs and make web do so too
+	@cd web && node apitypes/generate.mjs
+
 .PHONY: web
-web: web/node_modules ## build the console's bundle, which is committed
+web: web-types ## build the console's bundle, which is committed
 	@cd web/console && $(GO) run .
 
 .PHONY: web-pictures

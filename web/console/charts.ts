@@ -1,10 +1,9 @@
 // Draws the history of the nodes, with a chart for each figure.
 
 import { byId, colourClass, el, fill, svg } from "../shared/dom.ts";
-import type { Figure } from "./api.ts";
 import { Axes } from "./axes.ts";
 import { clock, short } from "./format.ts";
-import type { History } from "./history.ts";
+import type { Figure, History } from "./history.ts";
 
 /** A node with a line in the charts. */
 export interface Line {

@@ -4,13 +4,7 @@ import { plural } from "../shared/dom.ts";
 import { getJSON, isRefusal, request } from "./api.ts";
 import { pathOf } from "./content.ts";
 import type { Bytes } from "./format.ts";
-
-/** GET and DELETE /v1/collections/{collection} */
-export interface RowCount {
-  count: number;
-  done: boolean;
-  cursor?: string;
-}
+import type { RowCount } from "./schemas.ts";
 
 export const maxNameBytes = 512;
 

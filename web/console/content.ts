@@ -2,6 +2,7 @@
 
 import { isRefusal, request } from "./api.ts";
 import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
+import type { MapFields, SetMembers, Siblings } from "./schemas.ts";
 
 export interface Sibling {
   data: Bytes;
@@ -49,7 +50,7 @@ export async function read(key: Name): Promise<Content> {
 
 async function siblingsOf(response: Response): Promise<Sibling[]> {
   if (response.status === 300) {
-    const { siblings }: { siblings: { data: string; timestamp: string; expires?: string }[] } = await response.json();
+    const { siblings }: Siblings = await response.json();
     return siblings.map(({ data, timestamp, expires }) => ({ data: fromBase64(data), timestamp, expires }));
   }
   const data = new Uint8Array(await response.arrayBuffer());
@@ -57,17 +58,9 @@ async function siblingsOf(response: Response): Promise<Sibling[]> {
   return [{ data, timestamp: headers.get("Dynamo-Timestamp") ?? "", expires: headers.get("Dynamo-Expires") ?? undefined }];
 }
 
-/** GET /v1/sets/{key} and GET /v1/maps/{key} */
-interface Entries {
-  members?: string[];
-  members_base64?: string[];
-  fields?: Record<string, string>;
-  fields_base64?: Record<string, string>;
-}
-
 async function readEntries(type: "set" | "map", key: Name): Promise<Content> {
   const response = await request(pathOf(`${type}s`, key));
-  const body: Entries = await response.json();
+  const body: Partial<SetMembers & MapFields> = await response.json();
   const entriesOf = (bytesOf: (text: string) => Bytes, members: string[] = [], fields: Record<string, string> = {}): Entry[] => [
     ...members.map((name) => ({ name: bytesOf(name) })),
     ...Object.entries(fields).map(([name, value]) => ({ name: bytesOf(name), value: bytesOf(value) })),

@@ -2,9 +2,9 @@
 
 import { byId, type Child, el } from "../shared/dom.ts";
 import { update } from "../shared/render.ts";
-import type { ClusterEvent } from "./api.ts";
 import { clock, moment } from "./format.ts";
 import { addressOf } from "./route.ts";
+import type { Event as ClusterEvent } from "./schemas.ts";
 
 /** Shows the events that the node observer has noticed, the latest first. With a member, it shows only those about it. */
 export function drawEvents(events: ClusterEvent[], observer: string, member: string): void {

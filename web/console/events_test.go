@@ -66,7 +66,7 @@ func TestEvents(t *testing.T) {
 	p.WaitText("#member", "There is no report")
 }
 
-// The proxy makes n3 a node of a release that does not report itself.
+// The proxy gives n3 another release, as during an upgrade.
 func TestReleases(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -75,7 +75,7 @@ func TestReleases(t *testing.T) {
 		node.ServeHTTP(answer, r)
 		var o overview.Overview
 		if json.Unmarshal(answer.Body.Bytes(), &o) == nil && len(o.Nodes) == 3 && o.Nodes[2].Report != nil {
-			o.Nodes[2].Report.Release = ""
+			o.Nodes[2].Report.Release = "v0.9.0"
 		}
 		_ = json.NewEncoder(w).Encode(o) // the page may have gone
 	})
@@ -84,5 +84,5 @@ func TestReleases(t *testing.T) {
 	p.WaitText("#member", "Release"+release)
 	p.Click("#home")
 	p.WaitText(`#members [data-node="n1"]`, release)
-	p.WaitText(`#members [data-node="n3"]`, "older")
+	p.WaitText(`#members [data-node="n3"]`, "v0.9.0")
 }

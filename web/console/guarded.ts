@@ -2,10 +2,11 @@
 
 import { el } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
-import { getJSON, isRefusal, request, type Status } from "./api.ts";
+import { getJSON, isRefusal, request } from "./api.ts";
 import { pathOf } from "./content.ts";
 import { type Bytes, size, visible } from "./format.ts";
 import { databases } from "./route.ts";
+import type { Status } from "./schemas.ts";
 import { drawDownload, expiryOf } from "./value.ts";
 
 export interface GuardedKey {

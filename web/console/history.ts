@@ -1,10 +1,12 @@
 // Collects the samples that the nodes report.
 
-import type { Figure, Overview } from "./api.ts";
+import type { Overview, Series } from "./schemas.ts";
 
 /** The seconds between two samples, and those for which a sample is kept. The nodes use the same numbers. */
 const interval = 5;
 const length = 3600;
+
+export type Figure = Exclude<keyof Series, "time">;
 
 type Sample = Record<Figure, number | undefined>;
 

@@ -2,13 +2,14 @@
 
 import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
-import { type Explanation, getJSON, messageOf, type Rights } from "./api.ts";
-import { countSome, describeRows, mayHaveRows, noRows, type RowCount, sweep } from "./collection.ts";
+import { getJSON, messageOf } from "./api.ts";
+import { countSome, describeRows, mayHaveRows, noRows, sweep } from "./collection.ts";
 import { type Content, type Name, pathOf, put, read, remove, type Sibling } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
 import { decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
 import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
 import { addressOf } from "./route.ts";
+import type { ExplainedKey, Rights, RowCount } from "./schemas.ts";
 import { drawDownload, drawEntries, expiryOf } from "./value.ts";
 
 /** All that is known about a key. What the user may not see, or what has failed, is undefined. */
@@ -16,7 +17,7 @@ interface Found {
   key: Name;
   rights: Rights;
   content: Content | undefined;
-  explanation: Explanation | undefined;
+  explanation: ExplainedKey | undefined;
   guarded: GuardedKey[] | undefined;
   /** Of the collection with the name of the key. */
   rows: RowCount | undefined;
@@ -51,7 +52,7 @@ async function show(key: Name, notes: HTMLElement[]): Promise<void> {
   const attempt = <T>(step: () => Promise<T>) => step().catch((error) => void notes.push(note("bad", messageOf(error))));
   const rights = await attempt(async () => getJSON<Rights>(pathOf("rights", { key: key.key })));
   // The explanation comes first, because a read repairs the differences that it shows.
-  const explanation = rights?.admin ? await attempt(() => getJSON<Explanation>(pathOf("explain", key))) : undefined;
+  const explanation = rights?.admin ? await attempt(() => getJSON<ExplainedKey>(pathOf("explain", key))) : undefined;
   const content = rights?.read ? await attempt(() => read(key)) : undefined;
   const guarded = key.row ? [] : rights?.read ? await attempt(() => readGuarded(key.key)) : undefined;
   const rows = key.row ? noRows : rights?.read ? await attempt(() => countSome(key.key)) : undefined;

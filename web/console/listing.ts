@@ -7,6 +7,7 @@ import { type Name, pathOf } from "./content.ts";
 import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys } from "./guarded.ts";
 import { databases, type Scope } from "./route.ts";
+import type { CollectionPage, KeyPage, RowPage } from "./schemas.ts";
 
 /** Stands for the collections, in place of a database. */
 export const collections = -1;
@@ -19,12 +20,7 @@ export interface Listed extends Name {
 }
 
 /** GET /v1/keys, GET /v1/guarded, GET /v1/collections and GET /v1/rows/{collection} */
-interface Page {
-  keys?: { key?: string; key_base64?: string }[];
-  rows?: { row?: string; row_base64?: string }[];
-  collections?: { name?: string; name_base64?: string }[];
-  cursor?: string;
-}
+type Page = Partial<KeyPage & CollectionPage & RowPage>;
 
 /** A node answers within 30 s. It needs that long only for a user whose prefix is rare in a large partition. */
 const pageTimeoutMs = 35_000;

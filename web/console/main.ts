@@ -8,10 +8,11 @@ import * as api from "./api.ts";
 import { Charts } from "./charts.ts";
 import { drawEvents } from "./events.ts";
 import { clock } from "./format.ts";
-import { History } from "./history.ts";
+import { type Figure, History } from "./history.ts";
 import { drawFigures, drawMember, drawTable, partitionsBefore, type Row, ringOf, sorted } from "./members.ts";
 import { Navigation } from "./navigation.ts";
 import { drawAvailability, drawNotes } from "./notes.ts";
+import type { LayoutProgress, Overview, Status } from "./schemas.ts";
 
 const refreshMs = 5000;
 
@@ -21,8 +22,8 @@ class Console {
   private readonly ring = new ClusterDrawing((id) => this.select(id === this.selected ? "" : id));
   private readonly choice = byId("shown", HTMLSelectElement);
   private readonly navigation = new Navigation(() => this.draw());
-  private latest: { at: Date; status: api.Status; progress: api.Progress | undefined } | undefined;
-  private overview: api.Overview | undefined;
+  private latest: { at: Date; status: Status; progress: LayoutProgress | undefined } | undefined;
+  private overview: Overview | undefined;
   private timer = 0;
   private refreshing = false;
 
@@ -58,8 +59,8 @@ class Console {
 
   /** Draws what this node knows at once, and then what the others report, which can take seconds. */
   private async load(): Promise<void> {
-    const status = await api.getJSON<api.Status>("v1/status");
-    const progress = status.layout.phase === "stable" ? undefined : await api.getJSON<api.Progress>("v1/layout?own=true");
+    const status = await api.getJSON<Status>("v1/status");
+    const progress = status.layout.phase === "stable" ? undefined : await api.getJSON<LayoutProgress>("v1/layout?own=true");
     this.latest = { at: new Date(), status, progress };
     showUser();
     this.navigation.open();
@@ -67,7 +68,7 @@ class Console {
     drawAvailability(status.availability);
     this.drawCluster();
     const seconds = this.history.missingSeconds();
-    this.overview = await api.getJSON<api.Overview>(`v1/overview?last=${seconds}s`);
+    this.overview = await api.getJSON<Overview>(`v1/overview?last=${seconds}s`);
     this.history.add(this.overview, seconds);
     drawNotes(status, this.overview);
     this.draw();
@@ -103,7 +104,7 @@ class Console {
     const { status, progress } = this.latest;
     const rows = sorted(status.members).map((member): Row => {
       const { report, error } = this.overview?.nodes.find((node) => node.id === member.id) ?? {};
-      const latest = (figure: api.Figure) => this.history.value(member.id, figure, report?.history.time.at(-1) ?? 0);
+      const latest = (figure: Figure) => this.history.value(member.id, figure, report?.history.time.at(-1) ?? 0);
       return { ...member, report, error, latest, before: partitionsBefore(progress, member.id) };
     });
     document.title = [this.navigation.title, status.node, "Dynamo"].filter(Boolean).join(" · ");

@@ -2,9 +2,11 @@
 
 import type { ClusterView, Health } from "../shared/cluster.ts";
 import { type Child, colourClass, el, plural } from "../shared/dom.ts";
-import { type Figure, healthOf, type Member, type Progress, type Report, type Status } from "./api.ts";
+import { healthOf } from "./api.ts";
 import { short, size } from "./format.ts";
+import type { Figure } from "./history.ts";
 import { addressOf } from "./route.ts";
+import type { LayoutProgress, Member, Report, Status } from "./schemas.ts";
 
 /** A member with all that is known about it. */
 export interface Row extends Member {
@@ -26,7 +28,7 @@ export function sorted(members: Member[]): Member[] {
   return members.toSorted((a, b) => compare(a.datacentre, b.datacentre) || compare(a.zone, b.zone) || compare(a.id, b.id));
 }
 
-export function partitionsBefore(progress: Progress | undefined, id: string): number | undefined {
+export function partitionsBefore(progress: LayoutProgress | undefined, id: string): number | undefined {
   const node = progress?.nodes.find((node) => node.id === id);
   return node?.next_partitions === undefined ? undefined : node.partitions;
 }
@@ -143,10 +145,7 @@ function drawLink(id: string): HTMLElement {
 
 function drawRelease({ report }: Row): Child {
   if (!report) return "–";
-  const { release } = report;
-  if (release === undefined)
-    return el("span", { class: "muted", title: "Its release is too old to report its version." }, "older");
-  return el("span", { class: "release", title: release }, release);
+  return el("span", { class: "release", title: report.release }, report.release);
 }
 
 function drawStatus(row: Row): Child {

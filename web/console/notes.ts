@@ -1,12 +1,9 @@
 // Shows what needs attention, in the words of `dynamo status`.
 
 import { byId, el, fill, plural } from "../shared/dom.ts";
-import type { Availability, Overview, Status } from "./api.ts";
+import type { Availability, Note, Overview, Status } from "./schemas.ts";
 
-interface Note {
-  text: string;
-  urgent: boolean;
-  topic?: string | undefined;
+interface ClusterNote extends Note {
   /** The nodes that say so. */
   nodes: string[];
 }
@@ -42,7 +39,7 @@ export function drawNotes(status: Status, overview: Overview): void {
 }
 
 /** Draws the refused commands of Redis as one note that opens. */
-function drawRefusals(notes: Note[]): void {
+function drawRefusals(notes: ClusterNote[]): void {
   const urgent = notes.some((note) => note.urgent);
   const box = byId("refusals", HTMLElement);
   box.hidden = notes.length === 0;
@@ -55,8 +52,8 @@ function drawRefusals(notes: Note[]): void {
 }
 
 /** Returns the notes of all nodes, each text once. */
-function collect(status: Status, overview: Overview): Note[] {
-  const notes = new Map<string, Note>();
+function collect(status: Status, overview: Overview): ClusterNote[] {
+  const notes = new Map<string, ClusterNote>();
   for (const { id, report, error } of overview.nodes) {
     for (const { text, urgent, topic } of report?.notes ?? []) {
       // All nodes know of a refill, each with other figures. Those of the node that is asked match the table.
@@ -72,7 +69,7 @@ function collect(status: Status, overview: Overview): Note[] {
   return [...notes.values()];
 }
 
-function drawNote({ text, urgent, nodes }: Note): HTMLElement {
+function drawNote({ text, urgent, nodes }: ClusterNote): HTMLElement {
   const parts = text.split(/'(dynamo [^']+)'/).map((part, i) => (i % 2 === 1 ? el("code", {}, part) : part));
   const source = nodes.length > maxNamedNodes ? plural(nodes.length, "node") : nodes.join(", ");
   return el(

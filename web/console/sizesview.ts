@@ -4,33 +4,11 @@ import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { getJSON, isRefusal, messageOf, withTimeout } from "./api.ts";
 import { type Bytes, bytesOf, clock, encode, nameOf, percent, percentEncode, short, size } from "./format.ts";
 import { addressOf } from "./route.ts";
-import { drawKey, drawKind, drawName, drawShare, drawTable, type NamedKey } from "./tables.ts";
-
-interface Usage {
-  keys: number;
-  bytes: number;
-  bytes_without_ttl: number;
-  keys_read: number;
-}
+import type { PrefixSize, Sizes, SizeUsage } from "./schemas.ts";
+import { drawKey, drawKind, drawName, drawShare, drawTable } from "./tables.ts";
 
 /** Without a kind, it stands for all other prefixes. */
-interface Prefix extends Usage {
-  prefix?: string;
-  prefix_base64?: string;
-  kind?: string;
-  database?: number;
-}
-
-/** GET /v1/sizes */
-interface Sizes {
-  exact: boolean;
-  total: Usage;
-  prefixes: Prefix[];
-  other: Usage;
-  deleted: Usage;
-  largest: (NamedKey & { type: string; bytes: number; has_ttl: boolean })[];
-  warnings?: string[];
-}
+type PrefixRow = SizeUsage & Partial<PrefixSize>;
 
 const tableRows = 10;
 
@@ -90,7 +68,7 @@ export class SizesView {
 
   private draw(sizes: Sizes): void {
     const none = sizes.exact ? "There is no such key." : "The sample has no such key.";
-    const prefixes = drawTable<Prefix>(sizes.other.keys > 0 ? [...sizes.prefixes, sizes.other] : sizes.prefixes, none, [
+    const prefixes = drawTable<PrefixRow>(sizes.other.keys > 0 ? [...sizes.prefixes, sizes.other] : sizes.prefixes, none, [
       { title: "Prefix", style: "name", cell: (row) => this.drawPrefix(row) },
       { title: "Keys", style: "figure", optional: true, cell: drawKeyCount },
       { title: "No TTL", style: "figure", cell: (row) => percent(row.bytes_without_ttl, row.bytes) },
@@ -111,7 +89,7 @@ export class SizesView {
   }
 
   /** Draws a link that divides a prefix further. If the prefix has no further parts, the link leads to its keys. */
-  private drawPrefix(row: Prefix): Child {
+  private drawPrefix(row: PrefixRow): Child {
     if (!row.kind) return el("span", { class: "muted" }, "other prefixes");
     const prefix = bytesOf(row.prefix, row.prefix_base64);
     if (prefix.length === 0) return drawName(el("span", { class: "muted" }, "no prefix"), drawKind(row));
@@ -133,7 +111,7 @@ export class SizesView {
   }
 }
 
-function drawKeyCount({ keys, keys_read }: Usage): Child {
+function drawKeyCount({ keys, keys_read }: SizeUsage): Child {
   if (keys === keys_read) return keys.toLocaleString("en");
   return el("span", { title: `estimated from ${plural(keys_read, "key")}` }, `≈ ${short(keys)}`);
 }

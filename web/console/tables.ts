@@ -3,6 +3,7 @@
 import { type Child, el } from "../shared/dom.ts";
 import { type Bytes, bytesOf, nameOf, percent } from "./format.ts";
 import { addressOf } from "./route.ts";
+import type { BusyKey, KeySize } from "./schemas.ts";
 
 export interface Column<Row> {
   title: string;
@@ -14,16 +15,7 @@ export interface Column<Row> {
 }
 
 /** A key as /v1/top and /v1/sizes name it. */
-export interface NamedKey {
-  kind?: string;
-  database?: number;
-  key?: string;
-  key_base64?: string;
-  row?: string;
-  row_base64?: string;
-  /** The user may not read the key, so it has no name. */
-  hidden?: boolean;
-}
+export type NamedKey = Partial<BusyKey & KeySize>;
 
 /** Draws a table, or the text `none` if it has no rows. */
 export function drawTable<Row>(rows: Row[], none: string, columns: Column<Row>[]): HTMLElement {

@@ -4,57 +4,10 @@ import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { getJSON, messageOf, withTimeout } from "./api.ts";
 import { clock, encode, moment, nameOf, short, size } from "./format.ts";
 import { addressOf } from "./route.ts";
-import { type Column, drawKey, drawName, drawShare, drawTable, type NamedKey } from "./tables.ts";
+import type { BusyClient, BusyKey, Top, TopClient, TopNode } from "./schemas.ts";
+import { type Column, drawKey, drawName, drawShare, drawTable } from "./tables.ts";
 
-interface Load {
-  requests: number;
-  bytes: number;
-}
-
-interface Client {
-  interface: string;
-  address?: string;
-  user?: string;
-  name?: string;
-}
-
-interface NodeLoad extends Load {
-  id: string;
-  error?: string;
-  slow: number;
-  sync_ms: number;
-  disk_hangs?: boolean;
-  background?: string[];
-}
-
-interface SlowRequest extends NamedKey {
-  node: string;
-  time: string;
-  age_seconds: number;
-  took_ms: number;
-  operation: string;
-  size_bytes: number;
-  client: Client;
-  error?: string;
-  waited_for: string;
-}
-
-type BusyKey = NamedKey & Load & { size_bytes: number };
-
-type BusyClient = Client & Load & { cpu_us: number };
-
-/** GET /v1/top */
-interface Top extends Load {
-  seconds: number;
-  cpu_us: number;
-  nodes: NodeLoad[];
-  keys_by_requests: BusyKey[];
-  keys_by_bytes: BusyKey[];
-  clients_by_requests: BusyClient[];
-  clients_by_bytes: BusyClient[];
-  clients_by_cpu: BusyClient[];
-  slow: SlowRequest[];
-}
+type Load = Pick<Top, "requests" | "bytes">;
 
 const tableRows = 8;
 /** From this time on a request counts as slow, so a sync that takes as long makes each write slow. */
@@ -114,7 +67,7 @@ function draw(top: Top): void {
   });
   const key: Column<BusyKey> = { title: "Key", style: "name", cell: drawKey };
   const keySize: Column<BusyKey> = { title: "Size", style: "figure", optional: true, cell: (row) => size(row.size_bytes) };
-  const client: Column<Client> = { title: "Client", style: "name", cell: drawClient };
+  const client: Column<TopClient> = { title: "Client", style: "name", cell: drawClient };
   const cpuShare: Column<BusyClient> = { title: "Share", style: "figure", cell: (row) => drawShare(row.cpu_us, top.cpu_us) };
   const idle = "No requests in the last minute.";
 
@@ -144,7 +97,7 @@ function drawNodes(top: Top): Child {
   const answered = top.nodes.filter((node) => !node.error);
   return [
     silent.map(({ id, error }) => el("p", { class: "note warn" }, "The figures exclude ", drawNode(id), `: ${error}`)),
-    drawTable<NodeLoad>(answered, "No node has answered.", [
+    drawTable<TopNode>(answered, "No node has answered.", [
       { title: "Node", cell: (node) => drawNode(node.id) },
       { title: "Disk sync", style: "figure", cell: drawSync },
       requests,
@@ -155,7 +108,7 @@ function drawNodes(top: Top): Child {
   ];
 }
 
-function drawSync(node: NodeLoad): Child {
+function drawSync(node: TopNode): Child {
   if (node.disk_hangs) return el("span", { class: "marked bad" }, "hangs");
   if (node.sync_ms === 0) return el("span", { class: "muted" }, "–");
   return el("span", { class: node.sync_ms >= slowMs && "marked warn" }, duration(node.sync_ms));
@@ -178,7 +131,7 @@ function drawNode(id: string): HTMLElement {
   return el("a", { href: addressOf({ view: "node", id }) }, id);
 }
 
-function drawClient(client: Client): Child {
+function drawClient(client: TopClient): Child {
   const parts = [client.name, client.user && `user ${client.user}`, client.address].filter(Boolean);
   const name = nameOf(encode(parts.join(" · "))) || "local";
   return drawName(el("span", {}, name), el("span", { class: "pill" }, client.interface));
