@@ -29,6 +29,13 @@ func TestForcedDecision(t *testing.T) {
 	testSingleNodes(t, released.ForcedDecisionArchive)
 }
 
+// TestLargeValues opens the directory of a node with guarded values above 1 MiB. They must be readable with the default
+// limit for new values.
+func TestLargeValues(t *testing.T) {
+	t.Parallel()
+	testSingleNodes(t, released.LargeValuesArchive)
+}
+
 // TestCache opens the directory of a node with a cache index. The index must count the recorded keys, and a node without the limit
 // must still have them.
 func TestCache(t *testing.T) {

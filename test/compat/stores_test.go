@@ -39,7 +39,7 @@ func releases(t *testing.T) (all []string) {
 	}
 	for _, commit := range []string{
 		released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.FifthCommit, released.SixthCommit,
-		released.SeventhCommit, released.LatestCommit(),
+		released.SeventhCommit, released.EighthCommit, released.LatestCommit(),
 	} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))

@@ -14,7 +14,7 @@ import (
 )
 
 // recordData records the data that a release writes: data directories of each engine, unfinished transactions, a cache,
-// backups and a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
+// large guarded values, backups and a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
 func recordData(ctx context.Context, commit, program, scratch string) error {
 	parent := filepath.Join(testdata, "stores")
 	folder := filepath.Join(parent, released.Short(commit))
@@ -58,6 +58,9 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 		return recordForcedDecision(ctx, program, nodes, archive(released.ForcedDecisionArchive))
 	})
 	begin(released.CacheArchive, func(nodes string) error { return recordCache(ctx, program, nodes, archive(released.CacheArchive)) })
+	begin(released.LargeValuesArchive, func(nodes string) error {
+		return recordLargeValues(ctx, program, nodes, archive(released.LargeValuesArchive))
+	})
 	begin("users", func(nodes string) error { return recordUsers(ctx, program, nodes, filepath.Join(unfinished, "users")) })
 	if err := all.Wait(); err != nil {
 		return err

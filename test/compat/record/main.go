@@ -43,11 +43,14 @@ func record(ctx context.Context, revision string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(folder) }()
-	program, err := released.Build(ctx, commit, folder)
+	program, err := released.Cached(ctx, commit)
 	if err != nil {
 		return err
 	}
 	source := released.SourceIn(folder, commit)
+	if err := released.Source(ctx, commit, source); err != nil {
+		return err
+	}
 	settings := filepath.Join(testdata, "settings.yaml") // a hand-written file
 	if err := errors.Join(released.SettingsGaps(ctx, program, settings), released.CheckSettings(ctx, program, settings)); err != nil {
 		return err

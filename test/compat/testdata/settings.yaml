@@ -21,6 +21,7 @@ sync: interval
 request-timeout: 5s
 peer-timeout: 500ms
 max-value-bytes: 2097152
+request-memory-bytes: 33554432
 max-connections: 500
 idle-timeout: 2m0s
 stop-delay: 3s
@@ -37,6 +38,7 @@ redis-listen: 127.0.0.1:6379
 redis-advertise-addr: db9.example:6379
 redis-conditions: local
 redis-unordered: 2-15
+redis-database-0: 1
 sentinel-listen: 127.0.0.1:26379
 sentinel-aliases:
   - primary
@@ -48,6 +50,7 @@ join:
   - 127.0.0.1:7172
 expect: 3
 advertise-addr: db9.example:7171
+advertise-ip: 192.0.2.9
 zone: z1
 datacentre: d1
 move-from: d0

@@ -34,6 +34,9 @@ const SixthCommit = "70480b45374e4ba87799fc424d0ca1e1ff6889b2"
 // SeventhCommit is the commit of the seventh release, which is the last one without caches and provisional disks.
 const SeventhCommit = "b7a8b8515a5b18943cbc2e8989f961b76fba4c10"
 
+// EighthCommit is the commit of the eighth release, which is the last one without guarded values above 1 MiB.
+const EighthCommit = "887eb3530cd385db54de075404b32967187b6770"
+
 // HasLog reports whether a release, named by its short commit, has the log in front of pebble.
 func HasLog(release string) bool { return HidesLives(release) && release != Short(FifthCommit) }
 

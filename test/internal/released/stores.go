@@ -46,6 +46,7 @@ const (
 	LargeTransactionsArchive = "large-transactions" // the same with more than 128 keys per transaction
 	ForcedDecisionArchive    = "forced-decision"    // an operator has accepted the loss of all voters
 	CacheArchive             = "cache"              // the node has evicted keys from a limited database
+	LargeValuesArchive       = "large-values"       // the node was killed with guarded values above 1 MiB
 )
 
 // The files of an archive besides the data directories.
