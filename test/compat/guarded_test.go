@@ -142,7 +142,12 @@ func (s *openedStore) testGuarded() {
 		}
 		voters, err := k.ReadVoters(ctx, addr(i))
 		s.fatal(err)
-		if !slices.Equal(voters, k.Voters) {
+		same := slices.Equal(voters, k.Voters)
+		if s.gainsReplica() {
+			replaced := slices.ContainsFunc(k.Voters, func(v string) bool { return !slices.Contains(voters, v) })
+			same = !replaced && len(voters) == s.replicas()
+		}
+		if !same {
 			s.errorf("%s: its voters were %q and are %q", k, k.Voters, voters)
 		}
 	}

@@ -137,12 +137,29 @@ func (s *openedStore) test() {
 			return err == nil && released.Stable(&status, len(s.nodes)) && (compared || !compares)
 		})
 	}
+	s.compareAllOwners()
+	s.testKeys()
+	s.testGuarded()
+	s.stop()
+	s.examine("n1", "n2", "n3")
+}
+
+// compareAllOwners checks that each key and row is complete on all its owners. It sends no read that could repair one.
+func (s *openedStore) compareAllOwners() {
+	s.t.Helper()
 	for i := range s.keys {
 		if k := &s.keys[i]; k.IsRow() {
 			s.compareRowOwners(k)
 		} else {
 			s.compareOwners(k)
 		}
+	}
+}
+
+// testKeys checks that clients get the recorded keys and rows, and then changes them.
+func (s *openedStore) testKeys() {
+	s.t.Helper()
+	for i := range s.keys {
 		s.read(s.nodes[i%len(s.nodes)], &s.keys[i])
 	}
 	for _, n := range s.nodes {
@@ -152,9 +169,6 @@ func (s *openedStore) test() {
 	for i := range s.keys {
 		s.change(i, &s.keys[i])
 	}
-	s.testGuarded()
-	s.stop()
-	s.examine("n1", "n2", "n3")
 }
 
 // maxFaults limits the faults that are listed for a store.
@@ -289,6 +303,7 @@ func (s *openedStore) stop() {
 		all.Go(func() { errs[i] = n.Stop() })
 	}
 	all.Wait()
+	s.nodes = nil
 	s.fatal(errors.Join(errs...))
 }
 
@@ -390,10 +405,16 @@ func (s *openedStore) compareOwners(k *released.Key) {
 
 // replicas returns the number of owners of each key.
 func (s *openedStore) replicas() int {
-	if s.store.Datacentres != nil {
+	if s.store.Datacentres != nil || s.gainsReplica() {
 		return 3
 	}
 	return 2
+}
+
+// gainsReplica reports whether the cluster was stopped while it went from two replicas to three. The layout change of the
+// first release comes from a new weight.
+func (s *openedStore) gainsReplica() bool {
+	return s.store.Name == released.LayoutChangeArchive && s.release != released.Short(released.FirstCommit)
 }
 
 // read checks that clients of a node still get the recorded content and context of a key.

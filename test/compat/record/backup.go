@@ -64,7 +64,7 @@ func recordBackup(ctx context.Context, program, folder, archive string) error {
 func (c *recording) backupGuarded(files string) error {
 	since := []string{"--since", filepath.Join(files, released.FullBackup), "--since", filepath.Join(files, released.LaterBackup)}
 	guarded := filepath.Join(files, released.GuardedBackup)
-	if err := errors.Join(c.placeGuarded(), c.writeGuarded(first, c.nodes), c.backup(guarded, since...)); err != nil {
+	if err := errors.Join(c.placeGuarded(guardedKinds()), c.writeGuarded(first, c.nodes), c.backup(guarded, since...)); err != nil {
 		return err
 	}
 	if err := errors.Join(c.writeGuarded(second, c.nodes), c.writeGuarded(withoutN3, c.nodes)); err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-// recordData records the data that a release writes: data directories of each engine, unfinished transactions, a cache,
-// large guarded values, backups and a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
+// recordData records the data that a release writes: data directories of each engine, a layout change, unfinished transactions,
+// a cache, large guarded values, backups and a file of users. Recorded data never changes: if the folder of the release exists,
+// it stays as it is.
 func recordData(ctx context.Context, commit, program, scratch string) error {
 	parent := filepath.Join(testdata, "stores")
 	folder := filepath.Join(parent, released.Short(commit))
@@ -47,6 +48,9 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 	for _, s := range released.Stores() {
 		begin(s.Name, func(nodes string) error { return recordStore(ctx, program, nodes, s, archive(s.Name)) })
 	}
+	begin(released.LayoutChangeArchive, func(nodes string) error {
+		return recordLayoutChange(ctx, released.Short(commit), program, nodes, archive(released.LayoutChangeArchive))
+	})
 	begin("backup", func(nodes string) error { return recordBackup(ctx, program, nodes, archive("backup")) })
 	begin(released.TransactionsArchive, func(nodes string) error {
 		return recordTransactions(ctx, program, nodes, archive(released.TransactionsArchive), 2)

@@ -90,8 +90,8 @@ func (c *recording) addGuarded(database int, name string, write func(w *guardedW
 }
 
 // placeGuarded adds guarded keys of each kind for each pair of owners, and some with unusual bytes and lengths.
-func (c *recording) placeGuarded() error {
-	for _, k := range guardedKinds() {
+func (c *recording) placeGuarded(kinds []guardedKind) error {
+	for _, k := range kinds {
 		names, err := c.namesFor(k.name)
 		if err != nil {
 			return err

@@ -228,12 +228,13 @@ func mapKinds() []kind {
 
 // writer writes one key in a round. After the first error it does nothing.
 type writer struct {
-	ctx   context.Context //nolint:containedctx // it lasts for one key
-	nodes procs.Cluster
-	round int
-	typ   string
-	key   released.Name
-	err   error
+	ctx     context.Context //nolint:containedctx // it lasts for one key
+	nodes   procs.Cluster
+	release string // as in the recording
+	round   int
+	typ     string
+	key     released.Name
+	err     error
 }
 
 // addr returns the address of a node. Numbers begin again after the last node.
@@ -287,16 +288,23 @@ func (w *writer) overwrite(at int, parameters, value string) {
 
 // expire lets the key expire at a time.
 func (w *writer) expire(at time.Time) {
-	if w.err == nil {
-		w.err = released.Expire(w.ctx, w.addr(0), w.key, "expires="+at.Format(time.RFC3339))
+	w.setExpiry("expires="+at.Format(time.RFC3339), "PEXPIREAT", at.UnixMilli())
+}
+
+// setExpiry sets the expiry with a query of the HTTP API, or with a Redis command that means the same.
+func (w *writer) setExpiry(query, command string, ms int64) {
+	switch {
+	case w.err != nil:
+	case w.release == released.Short(released.ThirdCommit): // it has no route for TTLs
+		w.err = released.RedisCommand(w.ctx, w.addr(0), command, string(w.key.Key), fmt.Sprint(ms))
+	default:
+		w.err = released.Expire(w.ctx, w.addr(0), w.key, query)
 	}
 }
 
 // expireSoon lets the key expire, and waits until it has.
 func (w *writer) expireSoon() {
-	if w.err == nil {
-		w.err = released.Expire(w.ctx, w.addr(0), w.key, "ttl=200ms") // on a busy machine, a time could pass before the node checks it
-	}
+	w.setExpiry("ttl=200ms", "PEXPIRE", 200) // on a busy machine, a time could pass before the node checks it
 	if w.err != nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,11 +16,17 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 2 {
+	layoutChange := flag.Bool("layout-change", false, "only add a cluster during a layout change to the data of an earlier release")
+	flag.Parse()
+	if flag.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "name the commit of a release: make released RELEASE=<commit>")
 		os.Exit(2)
 	}
-	if err := record(context.Background(), os.Args[1]); err != nil {
+	record := recordRelease
+	if *layoutChange {
+		record = addLayoutChange
+	}
+	if err := withRelease(context.Background(), flag.Arg(0), record); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -31,8 +38,8 @@ const (
 	latest   = "test/internal/released/latest.txt"
 )
 
-// record records a release. It writes nothing unless the release has all that the recorded one has.
-func record(ctx context.Context, revision string) error {
+// withRelease calls record with the commit and the program of a release, and an empty folder.
+func withRelease(ctx context.Context, revision string, record func(ctx context.Context, commit, program, folder string) error) error {
 	commit, err := compiled.Git(ctx, "rev-parse", "--verify", revision+"^{commit}")
 	if err != nil {
 		return err
@@ -47,6 +54,11 @@ func record(ctx context.Context, revision string) error {
 	if err != nil {
 		return err
 	}
+	return record(ctx, commit, program, folder)
+}
+
+// recordRelease records a release. It writes nothing unless the release has all that the recorded one has.
+func recordRelease(ctx context.Context, commit, program, folder string) error {
 	source := released.SourceIn(folder, commit)
 	if err := released.Source(ctx, commit, source); err != nil {
 		return err
@@ -109,10 +121,8 @@ func observe(ctx context.Context, program, scratch string) (steady released.Feat
 
 // schemaOf returns what the source of a release declares. See package schema.
 func schemaOf(ctx context.Context, source string) (lists released.Features, err error) {
-	folder := "test/internal/schema"
-	if !released.HasGroups(source) {
-		folder = "test/compat/schema" // the release's own, because ours imports packages that it has elsewhere
-	} else if err := errors.Join(os.RemoveAll(filepath.Join(source, folder)), os.CopyFS(filepath.Join(source, folder), os.DirFS(folder))); err != nil {
+	const folder = "test/internal/schema"
+	if err := errors.Join(os.RemoveAll(filepath.Join(source, folder)), os.CopyFS(filepath.Join(source, folder), os.DirFS(folder))); err != nil {
 		return nil, err
 	}
 	text, err := compiled.Go(ctx, source, "run", "./"+folder+"/print")

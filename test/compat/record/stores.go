@@ -25,6 +25,7 @@ const unusedAddr = "127.77.0.1:0"
 type recording struct {
 	nodes   procs.Cluster
 	ctx     context.Context //nolint:containedctx // it lasts for one recording
+	release string          // its short commit; may be empty if the release has all kinds of data
 	keys    []recordedKey
 	guarded []guardedKey
 	divided bool // each datacentre has its own copies
@@ -89,7 +90,7 @@ func (c *recording) fill() error {
 	if err := c.limitFallbacks(); err != nil {
 		return err
 	}
-	if err := errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded()); err != nil {
+	if err := errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded(guardedKinds())); err != nil {
 		return err
 	}
 	c.addStrangeKeys()
@@ -214,7 +215,7 @@ func (c *recording) write(round int, nodes procs.Cluster) error {
 		if apart := round >= byOthers; round != first && apart != k.kind.concurrent {
 			continue
 		}
-		w := writer{ctx: c.ctx, nodes: nodes, round: round, typ: k.kind.typ, key: k.name}
+		w := writer{ctx: c.ctx, release: c.release, nodes: nodes, round: round, typ: k.kind.typ, key: k.name}
 		if k.kind.write(&w); w.err != nil {
 			return fmt.Errorf("round %d: %w", round, w.err)
 		}

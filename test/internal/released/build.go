@@ -86,13 +86,6 @@ func Build(ctx context.Context, commit, folder string) (program string, err erro
 // SourceIn returns where Build puts the source of a release.
 func SourceIn(folder, commit string) string { return filepath.Join(folder, "source-"+Short(commit)) }
 
-// HasGroups reports whether a source has its packages in groups such as internal/model. Older releases have them
-// directly below internal.
-func HasGroups(source string) bool {
-	_, err := os.Stat(filepath.Join(source, "internal", "model"))
-	return err == nil
-}
-
 // Cached returns the program of a release. It builds it once on a machine, and keeps it in the cache of
 // the user.
 func Cached(ctx context.Context, commit string) (program string, err error) {

@@ -197,6 +197,12 @@ func ListGuarded(ctx context.Context, addr string, database int) (keys []string,
 	return keys, nil
 }
 
+// RedisCommand executes a Redis command in the database of ordinary keys.
+func RedisCommand(ctx context.Context, addr string, args ...string) error {
+	_, err := inDatabase(ctx, addr, 0, args)
+	return err
+}
+
 // inDatabase executes commands of Redis in a database, one after the other, and returns their replies. None may be an error.
 func inDatabase(ctx context.Context, addr string, database int, commands ...[]string) (replies []redisReply, err error) {
 	c, err := dialRedis(ctx, addr)

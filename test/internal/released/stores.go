@@ -40,6 +40,9 @@ func Stores() []Store {
 	}
 }
 
+// LayoutChangeArchive has the data directories of three nodes with pebble, in the middle of a layout change.
+const LayoutChangeArchive = "layout-change"
+
 // The archives that have the data directory of a single node with guarded keys.
 const (
 	TransactionsArchive      = "transactions"       // the node was killed during transactions across two keys
