@@ -139,8 +139,8 @@ drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a 
 	@$(GO) test -tags long,tier3 -vet=off -count=1 -v ./test/cluster -run '^TestDrill$$'
 
 .PHONY: upgrade
-upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
-	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade' -skip '$(SKIP_UPGRADES)'
+upgrade: ## upgrade clusters of the latest release node by node, downgrade them, and check that older ones are refused
+	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
 
 .PHONY: aging
 aging: ## age a cluster by 1,000 rolling restarts and 100 replaced nodes in virtual time, and print what has grown

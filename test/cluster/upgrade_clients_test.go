@@ -20,16 +20,16 @@ const (
 	valuePause = 40 * time.Millisecond
 )
 
-// useValues starts clients that read, write and delete plain values, and record that in the log. If
-// sessions is true, some of their reads must cover what the client has seen. The returned function waits
-// until there were enough operations to check, and stops them.
-func (u *upgrade) useValues(sessions bool) (stop func()) {
+// useValues starts clients that read, write and delete plain values, and record that in the log. Some of their
+// reads must cover what the client has seen. The returned function waits until there were enough operations to
+// check, and stops them.
+func (u *upgrade) useValues() (stop func()) {
 	var callers [valueClients]*caller
 	for i := range callers {
 		callers[i] = u.caller(i)
 	}
 	end := repeat(u.t, valueClients, valuePause, func(client, _ int) {
-		if c := callers[client]; !sessions || c.rng.IntN(4) > 0 || !c.readAgain() {
+		if c := callers[client]; c.rng.IntN(4) > 0 || !c.readAgain() {
 			c.act()
 		}
 	})

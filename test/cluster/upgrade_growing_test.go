@@ -10,14 +10,8 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-const (
-	// summariesFormat is the format of messages since which nodes send summaries of large maps. All releases with it also
-	// know sorted sets, and transactions across guarded keys.
-	summariesFormat = 18
-
-	// firstItems is enough items for a map to count as large.
-	firstItems = 80
-)
+// firstItems is enough items for a map to count as large.
+const firstItems = 80
 
 // growingKeys are a large map, and two sorted sets that change in one transaction. All three get the same items: a name with
 // a number, which is the value or the score.

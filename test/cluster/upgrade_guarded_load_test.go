@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// guardedFormat is the format of messages since which nodes know guarded keys.
-	guardedFormat = 8
-
 	upgradeLockers = 6  // callers that compete for locks; few, because several clusters share the machine
 	lastingKeys    = 48 // enough that each node owns some in each state
 )

@@ -14,8 +14,7 @@ import (
 )
 
 // largeSibling is the size of a large sibling in bytes. A set of three of them is too large for one
-// message, so that nodes send it in parts if they can. Nodes of the first release do not wait longer for
-// large messages, so it is small enough for a busy machine.
+// message, so that nodes send it in parts.
 const largeSibling = 100 << 10
 
 // onAllNodes runs a step for each node, all at the same time.

@@ -48,47 +48,38 @@ func releasedProgram(commit string) programBuild {
 // The programs are built once for all tests, and only if a test needs them.
 var (
 	latestProgram  = releasedProgram(released.LatestCommit())
-	seventhProgram = releasedProgram(released.SeventhCommit)
-	sixthProgram   = releasedProgram(released.SixthCommit)
-	fifthProgram   = releasedProgram(released.FifthCommit)
-	fourthProgram  = releasedProgram(released.FourthCommit)
-	thirdProgram   = releasedProgram(released.ThirdCommit) // the last one that counts an empty disk as a copy
-	secondProgram  = releasedProgram(released.SecondCommit)
+	eighthProgram  = releasedProgram(released.EighthCommit)
+	firstProgram   = releasedProgram(released.FirstCommit)
 	presentProgram = sync.OnceValues(func() (program, error) {
 		path, err := binary()
 		return program{"present", path}, err
 	})
-	// firstProgram is the first release. It uses the constant that forgetful changes only to check
-	// --tombstone-ttl, so with usual settings it does exactly what was released.
-	firstProgram = sync.OnceValues(func() (program, error) {
-		source := released.SourceIn(programs, released.FirstCommit)
-		if err := released.Source(context.Background(), released.FirstCommit, source); err != nil {
+	quickLatestProgram = sync.OnceValues(func() (program, error) {
+		source := released.SourceIn(programs, released.LatestCommit())
+		if err := released.Source(context.Background(), released.LatestCommit(), source); err != nil {
 			return program{}, err
 		}
-		return withQuickRemoval(source, released.Short(released.FirstCommit))
+		return withShortWaits(source, released.Short(released.LatestCommit()))
 	})
-	quickRemovalProgram = sync.OnceValues(func() (program, error) {
+	quickPresentProgram = sync.OnceValues(func() (program, error) {
 		root, err := filepath.Abs(filepath.Join("..", ".."))
 		if err != nil {
 			return program{}, err
 		}
-		return withQuickRemoval(root, "present")
+		return withShortWaits(root, "present")
 	})
 )
 
-// removalTime is the least --tombstone-ttl of programs that forgetful builds.
+// removalTime is the least --tombstone-ttl of programs that withShortWaits builds.
 const removalTime = 10 * time.Second
 
 var longWaits = regexp.MustCompile(`(?m)^const (MinTombstoneTTL|trialPeriod) = .*$`)
 
-// withQuickRemoval builds a program that can remove deleted keys after removalTime. Others need seven
+// withShortWaits builds a program that can remove deleted keys after removalTime. Others need seven
 // minutes, in case a message or a disk is that old. It also agrees on a new format after removalTime.
-func withQuickRemoval(source, release string) (program, error) {
+func withShortWaits(source, release string) (program, error) {
 	files := []string{"model/id/limits.go", "machine/membership/upkeep/format.go"}
-	if !released.HasGroups(source) {
-		files = []string{"id/limits.go"}
-	}
-	path := filepath.Join(programs, "forgetful-"+release)
+	path := filepath.Join(programs, "quick-"+release)
 	replace := make(map[string]string)
 	for _, name := range files {
 		file := filepath.Join(source, "internal", name)

@@ -64,8 +64,8 @@ func (p *process) awaitRefill(what string, met func(*nodestatus.Refill) bool) {
 	})
 }
 
-// TestUpgradeBackWhileUnfilled replaces a disk in a cluster of a release without refills. The present program must refill it
-// from these nodes, also if the node runs that release for a while before it is filled.
+// TestUpgradeBackWhileUnfilled replaces a disk in a cluster of the latest release. The present program must refill it from
+// these nodes. If the node changes its release before it is filled, each program must continue the refill of the other one.
 func TestUpgradeBackWhileUnfilled(t *testing.T) {
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) { backWhileUnfilled(t) })
@@ -81,7 +81,7 @@ func TestUpgradeBackWhileUnfilled(t *testing.T) {
 func backWhileUnfilled(t *testing.T, args ...string) {
 	t.Parallel()
 	const keys, changed = 2000, 100
-	both := build(t, thirdProgram, presentProgram)
+	both := build(t, latestProgram, presentProgram)
 	old, present := both[0], both[1]
 	u := newUpgrade(t, replicas, old, append(args, "--anti-entropy-interval", "0")...) // only the refill copies keys
 	n1, values := u.all[0], make([]string, keys+changed)
@@ -97,7 +97,7 @@ func backWhileUnfilled(t *testing.T, args ...string) {
 		})
 	}
 	fast := u.args
-	slow := slices.Concat(fast, []string{"--admission-max-slots", "1", "--admission-bytes-per-second", "262144"})
+	slow := slices.Concat(fast, []string{"--admission-max-slots", "1", "--admission-bytes-per-second", "65536"})
 	restart := func(run program, args []string, empty bool) {
 		u.end(0, false)
 		if empty {
@@ -113,21 +113,25 @@ func backWhileUnfilled(t *testing.T, args ...string) {
 		u.until("n1 to be filled", n1.unfilled)
 		each(t, n, func(i int) error { return n1.lacks(refillKey(i), values[i]) })
 	}
+	awaitRemainder := func() {
+		n1.awaitRefill("n1 to go on with the partitions that are left", func(r *nodestatus.Refill) bool {
+			return r.Partitions < u.partitions(0)
+		})
+	}
 	write(0, keys, 0)
 	restart(present, fast, true)
 	awaitKeys(keys)
 
 	restart(present, slow, true)
 	n1.awaitRefill("n1 to be partly filled", func(r *nodestatus.Refill) bool { return r.Left < r.Partitions })
-	restart(old, fast, false)
+	restart(old, slow, false)
+	awaitRemainder()
 	through := &balanced{nodes: []*process{n1}}
 	each(t, changed, func(i int) error { return through.want(refillKey(i), values[i]) })
 	write(keys-changed, keys+changed, 1)
 
 	restart(present, slow, false)
-	n1.awaitRefill("n1 to go on with the partitions that are left", func(r *nodestatus.Refill) bool {
-		return r.Partitions < u.partitions(0)
-	})
+	awaitRemainder()
 	restart(present, fast, false)
 	awaitKeys(len(values))
 }

@@ -8,17 +8,15 @@ import (
 	"testing"
 )
 
-// TestUpgradeRemovesTombstones deletes keys while a cluster of the first release is in the middle of an upgrade. The tombstones must
-// stay until the upgrade is complete, and must then be removed. The programs wait for a shorter time than others.
+// TestUpgradeRemovesTombstones deletes keys while a cluster is in the middle of an upgrade. Nodes of both releases must
+// remove the tombstones together. The programs wait for a shorter time than others.
 func TestUpgradeRemovesTombstones(t *testing.T) {
 	t.Parallel()
 	const keys = 200
-	both := build(t, firstProgram, quickRemovalProgram)
+	both := build(t, quickLatestProgram, quickPresentProgram)
 	u := newUpgrade(t, 4, both[0], "--tombstone-ttl", removalTime.String(), "--tombstone-interval", "1s")
 	for i := range 2 {
-		u.end(i, false)
-		u.start(i, both[1])
-		u.awaitStable()
+		u.restart(i, both[1])
 	}
 	key := func(i int) string { return fmt.Sprint("deleted-", i) }
 	each(t, keys, func(i int) error {
@@ -34,18 +32,6 @@ func TestUpgradeRemovesTombstones(t *testing.T) {
 			return err
 		})
 	})
-	for i := 2; i < len(u.all); i++ {
-		u.until("the newer nodes to refuse the rounds of "+u.all[i].ID, func() error {
-			s, err := u.all[i].status()
-			if err == nil && (s.Forgetting.Reaped > 0 || s.Forgetting.BlockedBy.ID == "") {
-				err = fmt.Errorf("the status is %+v", s)
-			}
-			return err
-		})
-		u.end(i, false)
-		u.start(i, both[1])
-		u.awaitStable()
-	}
 	for _, p := range u.all { // the first owner of a key starts the removal
 		u.until(p.ID+" to forget keys", func() error {
 			s, err := p.status()

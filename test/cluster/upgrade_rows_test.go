@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	rowsFormat     = 14 // the format of messages since which nodes know rows
-	rowCollections = 6  // enough for each node to own some
+	rowCollections = 6 // enough for each node to own some
 	rowPause       = 200 * time.Millisecond
 	rowsInUse      = 60 // of each collection; more than a client can write within changePause
 )

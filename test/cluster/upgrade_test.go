@@ -16,7 +16,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
-// `make upgrade` runs tests of clusters with nodes of older releases and of the working tree.
+// `make upgrade` runs tests of clusters with nodes of the latest release and of the working tree. The tests in
+// upgrade_refusal_test.go also run older releases.
 
 // upgrade is a cluster whose nodes change their release while clients work. The clients only use
 // the initial nodes, so that others can join.
@@ -26,11 +27,13 @@ type upgrade struct {
 	running []string   // the release of each of them, or how it has ended
 	weights map[int]string
 	args    []string
-	events  []event         // starts and ends of nodes
-	writers *writers        // nil if the release does not know what they use
-	guarded *guardedClients // nil if the release does not know guarded keys
-	rows    *rowClients     // nil if the release does not know rows
-	growing *growingKeys    // nil if the release does not know summaries
+	events  []event // starts and ends of nodes
+
+	// The clients are nil until startClients.
+	writers *writers
+	guarded *guardedClients
+	rows    *rowClients
+	growing *growingKeys
 }
 
 // How a node has ended.
@@ -72,11 +75,9 @@ func newUpgrade(t *testing.T, nodes int, p program, args ...string) *upgrade {
 	return u
 }
 
-// start starts a node with a program, for the first time or at its old address.
-func (u *upgrade) start(i int, run program) {
-	u.t.Helper()
-	id := fmt.Sprint("n", i+1)
-	args := append(slices.Clone(u.args), "--engine", upgradeEngines[i])
+// nodeArgs returns the settings of a node.
+func (u *upgrade) nodeArgs(i int) []string {
+	args := append([]string{"--engine", upgradeEngines[i]}, u.args...) // a test may choose another engine
 	if i == 1 {
 		args = append(args, "--transport", "http") // nodes can have different transports
 	}
@@ -88,6 +89,13 @@ func (u *upgrade) start(i int, run program) {
 			args = append(args, "--join", other.Addr)
 		}
 	}
+	return args
+}
+
+// start starts a node with a program, for the first time or at its old address.
+func (u *upgrade) start(i int, run program) {
+	u.t.Helper()
+	id, args := fmt.Sprint("n", i+1), u.nodeArgs(i)
 	if i < len(u.all) {
 		p := u.all[i]
 		p.Program, p.Args = run.path, serveArgs(id, p.data, args)
@@ -95,7 +103,7 @@ func (u *upgrade) start(i int, run program) {
 	} else {
 		p := newProcess(u.t, id, u.dirs[i], args...)
 		p.Program = run.path
-		p.start(fmt.Sprintf("127.0.0.%d:0", i+1)) // each node has its own address, as on separate machines
+		p.start(firstAddr(i))
 		u.all, u.running = append(u.all, p), append(u.running, "")
 	}
 	u.running[i] = run.release
@@ -103,6 +111,17 @@ func (u *upgrade) start(i int, run program) {
 		u.writers.forgetChanges()
 	}
 	u.note(id + " starts")
+}
+
+// firstAddr returns where a node listens at its first start. Each node has its own IP address, as on separate machines.
+func firstAddr(i int) string { return fmt.Sprintf("127.0.0.%d:0", i+1) }
+
+// restart shuts a node down, starts it with another program, and waits until the cluster is stable.
+func (u *upgrade) restart(i int, run program) {
+	u.t.Helper()
+	u.end(i, false)
+	u.start(i, run)
+	u.awaitStable()
 }
 
 // end stops or kills a node.
@@ -209,15 +228,9 @@ func (u *upgrade) replace(i int, p program, kill bool) {
 	u.t.Helper()
 	u.end(i, kill)
 	u.awaitOps(100)
-	if u.writers != nil {
-		u.writers.check() // without the node
-	}
-	if u.guarded != nil {
-		u.guarded.check()
-	}
-	if u.rows != nil {
-		u.rows.checkRanges()
-	}
+	u.writers.check() // without the node
+	u.guarded.check()
+	u.rows.checkRanges()
 	u.start(i, p)
 	u.settle()
 }
@@ -250,33 +263,18 @@ func (u *upgrade) settle() {
 	u.awaitStable()
 	u.testAllNodes()
 	u.awaitOps(50)
-	if u.writers != nil {
-		u.writers.awaitChanges()
-		u.writers.check()
-	}
-	if u.guarded != nil {
-		u.guarded.check()
-		u.guarded.change()
-	}
-	if u.rows != nil {
-		u.rows.awaitChanges()
-		u.rows.checkRanges()
-		u.rows.checkWatches()
-	}
-	if u.growing != nil {
-		u.growing.grow()
-		u.growing.check()
-	}
+	u.writers.awaitChanges()
+	u.writers.check()
+	u.guarded.check()
+	u.guarded.change()
+	u.rows.awaitChanges()
+	u.rows.checkRanges()
+	u.rows.checkWatches()
+	u.growing.grow()
+	u.growing.check()
 }
 
-// typedFormat is the format of messages since which nodes know counters, sets and maps. All releases with
-// it also know values that expire, contexts that reads must cover, and clients of Redis.
-const typedFormat = 6
-
-const (
-	fallbacksFormat = 15 // the format of messages since which nodes can limit fallbacks
-	fallbackLimit   = 2
-)
+const fallbackLimit = 2
 
 // limitFallbacks sets a limit of fallbacks, which each later layout must keep.
 func (u *upgrade) limitFallbacks() {
@@ -303,43 +301,35 @@ func (u *upgrade) awaitFallbackLimit() {
 	}
 }
 
-// format returns the latest format of messages that a node can read (contributing/formats.md).
-func (u *upgrade) format(p *process) int {
+// startClients starts the clients of guarded keys, rows, counters, sets and maps. Nodes must have the quorum "strict".
+func (u *upgrade) startClients() {
 	u.t.Helper()
-	var hello struct{ Format int }
-	if err := p.api().JSON(u.t.Context(), http.MethodGet, "/rpc/hello", nil, &hello); err != nil {
-		u.t.Fatal(err)
-	}
-	return hello.Format
+	u.startGuarded()
+	u.startRows()
+	u.growing = newGrowingKeys(u)
+	u.startWriters()
 }
 
-// upgradeAndBack upgrades a cluster of an older release node by node, and downgrades it again, while
+// checkClients stops the writers, and checks their keys, the guarded keys and the history of the locks for the last time.
+func (u *upgrade) checkClients() {
+	u.t.Helper()
+	u.writers.stop()
+	u.writers.check()
+	u.guarded.check()
+	u.guarded.locks.check()
+}
+
+// TestUpgrade upgrades a cluster of the latest release node by node, and downgrades it again, while
 // clients work. In each direction, one node is killed instead of stopped, a node joins, and a new weight
 // moves partitions. The way back begins within the ten minutes after which the nodes would agree on the new format.
-// Clients use only what the older release knows, because a request that needs a newer format would end that time.
-func upgradeAndBack(t *testing.T, oldProgram programBuild) {
+// Clients use only what the release knows, because a request that needs a newer format would end that time.
+func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	both := build(t, oldProgram, presentProgram)
+	both := build(t, latestProgram, presentProgram)
 	old, present := both[0], both[1]
 	u := newUpgrade(t, 4, old, "--quorum", "strict")
-	format := u.format(u.all[0])
-	if format >= fallbacksFormat {
-		u.limitFallbacks()
-	}
-	if format >= guardedFormat {
-		u.startGuarded()
-	}
-	if format >= rowsFormat {
-		u.startRows()
-	}
-	if format >= summariesFormat {
-		u.growing = newGrowingKeys(u)
-	}
-	if format >= typedFormat {
-		u.startWriters()
-	} else {
-		t.Logf("nodes of %s read messages of format %d, so clients only use plain values", u.running[0], format)
-	}
+	u.limitFallbacks()
+	u.startClients()
 	u.whileClientsWork(func() {
 		u.awaitOps(200)
 		u.settle()
@@ -359,16 +349,41 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 		u.replace(1, old, false)
 		u.replace(2, old, false)
 	})
-	if format >= fallbacksFormat {
-		u.awaitFallbackLimit()
-	}
-	if u.writers != nil {
-		u.writers.stop()
-		u.writers.check()
-	}
-	if u.guarded != nil {
-		u.guarded.check()
-		u.guarded.locks.check()
+	u.awaitFallbackLimit()
+	u.checkClients()
+}
+
+// TestUpgradeAgreement upgrades a cluster of the latest release, and lets its members agree on the new format while clients
+// work. Afterwards a member cannot go back to that release, and a node of that release cannot join.
+func TestUpgradeAgreement(t *testing.T) {
+	t.Parallel()
+	both := build(t, latestProgram, quickPresentProgram)
+	old, present := both[0], both[1]
+	u := newUpgrade(t, replicas, old, "--quorum", "strict")
+	u.startClients()
+	u.whileClientsWork(func() {
+		for i := range u.all {
+			u.replace(i, present, false)
+		}
+		u.awaitAgreement()
+		u.settle()
+
+		u.end(1, false) // not a node with pebble, whose directory could have a newer format too
+		wantMessage(t, u.refusal(1, old), "this release is too old for the cluster")
+		u.start(1, present)
+		wantMessage(t, u.refusal(len(u.all), old), "too old")
+		u.settle()
+	})
+	u.checkClients()
+}
+
+// awaitAgreement waits until each node has logged that the members have agreed on a newer format.
+func (u *upgrade) awaitAgreement() {
+	u.t.Helper()
+	for _, p := range u.all {
+		u.until(p.ID+" to agree on the format", func() error {
+			return unless(strings.Contains(p.Process().Stderr(), "the members have agreed on a format"), "its log does not say so")
+		})
 	}
 }
 
@@ -376,7 +391,7 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 // these clients have done so far.
 func (u *upgrade) whileClientsWork(steps func()) {
 	u.t.Helper()
-	stop := u.useValues(u.writers != nil)
+	stop := u.useValues()
 	steps()
 	stop()
 	u.note("clients of plain values have stopped")
@@ -386,27 +401,3 @@ func (u *upgrade) whileClientsWork(steps func()) {
 	u.nodes = clients
 	u.note("their operations are checked")
 }
-
-// TestUpgrade upgrades a cluster of the latest release, and downgrades it.
-func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
-
-// TestUpgradeFromSeventh does the same with the seventh release, which has no caches and no provisional disks.
-func TestUpgradeFromSeventh(t *testing.T) { upgradeAndBack(t, seventhProgram) }
-
-// TestUpgradeFromSixth does the same with the sixth release, which has no lines of decisions and no large transactions.
-func TestUpgradeFromSixth(t *testing.T) { upgradeAndBack(t, sixthProgram) }
-
-// TestUpgradeFromFifth does the same with the fifth release, which has no sorted sets and no log in front of pebble.
-func TestUpgradeFromFifth(t *testing.T) { upgradeAndBack(t, fifthProgram) }
-
-// TestUpgradeFromFourth does the same with the fourth release, which has no hidden lives and no limit of fallbacks.
-func TestUpgradeFromFourth(t *testing.T) { upgradeAndBack(t, fourthProgram) }
-
-// TestUpgradeFromThird does the same with the third release, which has no rows.
-func TestUpgradeFromThird(t *testing.T) { upgradeAndBack(t, thirdProgram) }
-
-// TestUpgradeFromSecond does the same with the second release, which has no guarded keys.
-func TestUpgradeFromSecond(t *testing.T) { upgradeAndBack(t, secondProgram) }
-
-// TestUpgradeFromFirst does the same with the first release.
-func TestUpgradeFromFirst(t *testing.T) { upgradeAndBack(t, firstProgram) }

@@ -66,14 +66,6 @@ func (u *upgrade) startWriters() {
 	for i := range writerReaders {
 		w.readers = append(w.readers, apis(rand.New(rand.NewPCG(u.seed, uint64(writerClients+i)))))
 	}
-	u.until("all nodes to know counters and values that end", func() error {
-		for _, c := range []command{{"INCRBY", "first", "1"}, {"SET", "first", "1", "PX", "1"}} {
-			if _, err := w.readers[0]["HTTP"].change(c); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 	for range writerNumbers {
 		w.addNumber()
 	}
