@@ -29,6 +29,13 @@ func TestForcedDecision(t *testing.T) {
 	testSingleNodes(t, released.ForcedDecisionArchive)
 }
 
+// TestLargeValues opens the directory of a node with guarded values above 1 MiB. They must be readable with the default
+// limit for new values.
+func TestLargeValues(t *testing.T) {
+	t.Parallel()
+	testSingleNodes(t, released.LargeValuesArchive)
+}
+
 // TestCache opens the directory of a node with a cache index. The index must count the recorded keys, and a node without the limit
 // must still have them.
 func TestCache(t *testing.T) {
@@ -135,7 +142,12 @@ func (s *openedStore) testGuarded() {
 		}
 		voters, err := k.ReadVoters(ctx, addr(i))
 		s.fatal(err)
-		if !slices.Equal(voters, k.Voters) {
+		same := slices.Equal(voters, k.Voters)
+		if s.gainsReplica() {
+			replaced := slices.ContainsFunc(k.Voters, func(v string) bool { return !slices.Contains(voters, v) })
+			same = !replaced && len(voters) == s.replicas()
+		}
+		if !same {
 			s.errorf("%s: its voters were %q and are %q", k, k.Voters, voters)
 		}
 	}

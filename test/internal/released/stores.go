@@ -40,12 +40,16 @@ func Stores() []Store {
 	}
 }
 
+// LayoutChangeArchive has the data directories of three nodes with pebble, in the middle of a layout change.
+const LayoutChangeArchive = "layout-change"
+
 // The archives that have the data directory of a single node with guarded keys.
 const (
 	TransactionsArchive      = "transactions"       // the node was killed during transactions across two keys
 	LargeTransactionsArchive = "large-transactions" // the same with more than 128 keys per transaction
 	ForcedDecisionArchive    = "forced-decision"    // an operator has accepted the loss of all voters
 	CacheArchive             = "cache"              // the node has evicted keys from a limited database
+	LargeValuesArchive       = "large-values"       // the node was killed with guarded values above 1 MiB
 )
 
 // The files of an archive besides the data directories.
