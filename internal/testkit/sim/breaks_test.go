@@ -17,7 +17,6 @@ type keeps uint8
 
 const (
 	keepsAll     keeps = iota
-	keepsLast          // only the last one of each step, as the Go client of release 0.5 does
 	keepsCurrent       // only those of steps that are current
 )
 
@@ -88,12 +87,6 @@ func newMissedRowStage(t *testing.T, client keeps) *rowStage {
 func watchBreaksAfterOlderState(t *testing.T) string {
 	t.Helper()
 	return newMissedRowStage(t, keepsAll).visitB(keepsAll, "1 2")
-}
-
-// watchBreaksOldClient: the same with a client that does not know interim cursors.
-func watchBreaksOldClient(t *testing.T) string {
-	t.Helper()
-	return newMissedRowStage(t, keepsLast).visitB(keepsLast, "1 2")
 }
 
 // watchBreaksWithoutProgress: the same with a client that gets no cursor at all from B.

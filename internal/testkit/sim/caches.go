@@ -83,7 +83,7 @@ func (g *guardedRun) checkCaches() {
 	for end := w.now + guardedSettle; w.plan.hasCaches() && !w.aborted; w.runUntil(w.now + 5*time.Second) {
 		var fault error
 		for p := range w.members() {
-			if fault == nil && p.up && p.view != nil && p.view.Guard != nil && p.view.Agreed >= core.FormatEvictions {
+			if fault == nil && p.up && p.view != nil && p.view.Guard != nil {
 				fault = checkCachesOf(p)
 			}
 		}

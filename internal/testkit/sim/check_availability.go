@@ -215,8 +215,6 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		// A working node may have handed its hint to an owner that does not work, before the search has asked it.
 		outOfReach := a.seenAt&at.working == 0 || o.seen != nil && c.holdersOfSeen(o)&at.working == 0
 		return c.excusedIf(outOfReach && mayMissMembers, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
-	case core.CodeUnsupported:
-		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
 	case core.CodeOverloaded:
 		if c.excusedIf(c.hasLongQueue(at.coordinator, at.partition), longQueue) {
 			return true
@@ -226,8 +224,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
 	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working&^at.stopped != 0
 	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
-		c.excusedIf(sharedFallback, twoLayouts) ||
-		c.excusedIf(a.view.Agreed < a.format, formatVote) || c.mayRefuseByClock(code, a.began, at.working)
+		c.excusedIf(sharedFallback, twoLayouts) || c.mayRefuseByClock(code, a.began, at.working)
 }
 
 // mayRefuseByClock reports whether a clock excuses the failure of a request that has used some nodes.

@@ -50,16 +50,9 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 		return
 	}
 	need := c.copiesNeeded(p, o, r)
-	var execution uint64 // the latest one that the answer covers
 	for _, i := range o.write.mints {
-		if r.Context.Covers(k.mints[i].dot) {
-			execution = max(execution, k.mints[i].record)
-		}
-	}
-	for _, i := range o.write.mints {
-		replaced := k.partial && k.mints[i].record != execution // nodes may get the changes that have replaced it without it
 		if d := k.mints[i].dot; r.Context.Covers(d) && c.countHoldersOrLost(k, d) < need {
-			c.failUnless(replaced, partOfLargeKey, "durable", "%v acknowledges write %d to %s, but %v is durable at %d nodes; W is %d",
+			c.fail("durable", "%v acknowledges write %d to %s, but %v is durable at %d nodes; W is %d",
 				p.id, o.write.number, k.key, d, c.countHoldersOrLost(k, d), need)
 		}
 	}
@@ -93,12 +86,10 @@ func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result
 // checkFound checks that W nodes have all that a write has found, if its answer depends on that. It does so for a change of a
 // counter, set, map or expiry, even one without an effect, for a skipped write, and for a read with which a write may end.
 func (c durabilityChecker) checkFound(p *process, o *operation, r *core.Result) {
-	// Older formats have no confirmations, and send parts of large keys.
-	confirms := c.plan.FirstFormat == 0 || c.plan.FirstFormat >= core.FormatSummaries
 	switch {
 	case o.isSkipped(r):
-	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed && confirms:
-	case o.op == core.OpUpdate && r.Outcome == core.Written && (confirms || len(o.write.mints) == 0):
+	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed:
+	case o.op == core.OpUpdate && r.Outcome == core.Written:
 	default:
 		return
 	}

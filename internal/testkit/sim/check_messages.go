@@ -32,13 +32,17 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 		if m.Why == core.RefusedDifference {
 			c.report.Stats.Types.Differed++
 		}
-	case *core.Apply, *core.Relay:
-		if formatOf(m) == core.FormatDifferences {
+	case *core.Apply:
+		if m.Whole != 0 {
+			c.report.Stats.Types.Differences++
+		}
+	case *core.Relay:
+		if m.Whole != 0 {
 			c.report.Stats.Types.Differences++
 		}
 	case *core.Forward:
 		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
-		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.Limit != 0 {
+		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.BeginBy != 0 {
 			wr.forwardedTo |= 1 << peerIndex(e.To)
 		}
 	case *core.Relayed:

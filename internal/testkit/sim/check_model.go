@@ -135,8 +135,7 @@ func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
 func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel.Problem) bool {
 	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
 	wasEvicted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].evicted
-	return hasTTL && (c.excusedIf(wasEvicted, evicted) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease) ||
-		c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.misled, mostClocksWrong))
+	return hasTTL && (c.excusedIf(wasEvicted, evicted) || c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.misled, mostClocksWrong))
 }
 
 // describe lists a history, if the run has a trace.

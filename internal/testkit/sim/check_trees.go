@@ -46,7 +46,7 @@ func (c treeChecker) checkSaved(p *process) {
 	for _, row := range saved {
 		partition, _ := core.TreePartition(row.key)
 		tree, _, err := journals.Tree(partition, row.value)
-		if err != nil || !sums[partition].match(tree, c.plan.FirstFormat != 0) {
+		if err != nil || !sums[partition].match(tree) {
 			c.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
 		}
 	}
@@ -133,7 +133,7 @@ type treeSums struct {
 	keys int64
 }
 
-// match reports whether a tree has these sums. A tree that was saved in an earlier format has only an estimate of its keys.
-func (s treeSums) match(t *merkle.Tree, estimated bool) bool {
-	return t.Root() == s.root && (estimated || t.Keys() == s.keys) && (t.Depth() == 0 || t.Weighted() == s.cell.Weighted)
+// match reports whether a tree has these sums.
+func (s treeSums) match(t *merkle.Tree) bool {
+	return t.Root() == s.root && t.Keys() == s.keys && (t.Depth() == 0 || t.Weighted() == s.cell.Weighted)
 }

@@ -33,15 +33,13 @@ func (c typeChecker) checkRead(o *operation, r *core.Result) {
 	k := o.key
 	c.report.Stats.Types.Checked++
 	c.verify(func() {
-		switch {
-		case c.excusedIf(k.partial && !o.final, partOfLargeKey):
-		case !o.options.Typed:
+		if !o.options.Typed {
 			c.valueGetDone(o, r)
-		default:
-			shown, covered := c.history.lookUp("a get", k, &r.Set)
-			c.checkContent("a get", k, &r.Set, shown, covered)
-			c.history.checkSiblings("a get", k, shown, covered) // a delete is seen whole, or not at all
+			return
 		}
+		shown, covered := c.history.lookUp("a get", k, &r.Set)
+		c.checkContent("a get", k, &r.Set, shown, covered)
+		c.history.checkSiblings("a get", k, shown, covered) // a delete is seen whole, or not at all
 	})
 }
 
@@ -54,7 +52,7 @@ func (c typeChecker) checkContent(who string, k *keyHistory, set *version.Siblin
 		got[string(f.Name)] = string(f.Value)
 	}
 	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
-		c.failUnless(k.unseenCounts, partOfLargeKey, "types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
+		c.fail("types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
 	}
 	return e
 }

@@ -97,7 +97,6 @@ type attempt struct {
 	deadline  time.Duration // of the node, in virtual time
 	reserve   time.Duration // its write must begin so long before the deadline
 	done      bool          // the client no longer waits for it
-	format    core.Format   // that all members must read for its request
 	view      *core.View    // of its node when it arrived; may be nil
 	seenAt    uint32        // the nodes that had all that it must cover when it arrived, as bits
 	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
@@ -458,7 +457,7 @@ func (w *workload) submit(a *attempt) {
 	if withRestores && o.write != nil && o.write.restores {
 		w.restoreRequest(p, o, r)
 	}
-	a.format, a.view = r.Format(), p.view
+	a.view = p.view
 	w.input(p, w.shardOf(p, o.key.position()), r)
 }
 

@@ -1,9 +1,7 @@
 package sim
 
 import (
-	"fmt"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -38,23 +36,4 @@ func collectionsHints(t *testing.T) string {
 	t.Helper()
 	s := stageWithHintedRow(t)
 	return s.listCollections(s.f, "1")
-}
-
-// collectionsOlderMember: one node is upgraded. It must not ask the others for collections.
-func collectionsOlderMember(t *testing.T) string {
-	t.Helper()
-	plan := manualPlan(1, MinNodes)
-	plan.FirstFormat = core.FormatRows
-	s := stage{formCluster(plan, nil), t}
-	w, p, kept := s.w, s.w.nodes[0], new(keptResult)
-	w.faults.upgrade(-1, 1<<p.index)
-	w.start(p)
-	s.run(10 * time.Second)
-	r := collectionList(plan.collection(0), "", 0)
-	r.To, r.Arrived, r.Deadline = kept, w.mono(p), w.mono(p)+time.Second
-	w.input(p, w.shardOf(p, r.Position()), r)
-	if s.run(2 * time.Second); kept.Code != core.CodeUnsupported {
-		return fmt.Sprint("the list ends with ", kept.Code)
-	}
-	return ""
 }

@@ -14,9 +14,7 @@ const (
 	executedTwice excuse = iota
 	lateWrite
 	overwriteSteps
-	partOfLargeKey
 	evicted
-	ttlOfOldRelease
 	allDisksLost
 	outdatedLayout
 	recentCopy
@@ -27,8 +25,6 @@ const (
 	readerClock
 	writerClock
 	mostClocksWrong
-	guardedOfOldRelease
-	voteOfOldRelease
 	lossAccepted
 	unnoticedCopy
 	sessionStale
@@ -38,8 +34,6 @@ const (
 	twoLayouts
 	clockRefusal
 	clockUncompared
-	olderMember
-	formatVote
 	longQueue
 	excuseCount
 )
@@ -48,7 +42,7 @@ const (
 type excuseTerms struct {
 	name       string
 	what, when string // to which it is confined
-	sentence   string // how docs/guarantees.md or docs/upgrade.md tells users of it, without the targets of links
+	sentence   string // how docs/guarantees.md tells users of it, without the targets of links
 }
 
 // excuses returns the table of all excuses.
@@ -66,17 +60,9 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"overwrite-steps", "an overwrite without a second version", "if another write has seen its first version before it has ended",
 			"If another write changes the key or its TTL between the overwrite's two steps, older data that the other write has not replaced survives.",
 		},
-		partOfLargeKey: {
-			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB with the format of release 0.4 or earlier",
-			"An owner that has missed a change of such a large key can show later changes without an earlier change until its replica is repaired.",
-		},
 		evicted: {
 			"evicted", "expired content", "once a write or a nearly full node has evicted it",
 			"Evicted content does not come back when the extension arrives.",
-		},
-		ttlOfOldRelease: {
-			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.4 or earlier",
-			"Counters, sets and maps that were written before that agreement can lose content in these ways until they have expired or are deleted.",
 		},
 		allDisksLost: {
 			"all-disks-lost", "a write", "once no disk has it",
@@ -118,14 +104,6 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"most-clocks-wrong", "a key with a TTL", "once a node with a wrong clock has changed or dropped it while most clocks that it reached were wrong",
 			"If more than half of the clocks that a node reaches are wrong, keys expire by the wrong clocks.",
 		},
-		guardedOfOldRelease: {
-			"guarded-of-old-release", "guarded values with a TTL", "if they were written with the format of release 0.3",
-			"Values that were written under 0.3, or while a downgrade to 0.3 was still possible, expire by the wall clocks.",
-		},
-		voteOfOldRelease: {
-			"vote-of-old-release", "a restored disk that votes", "if it was copied with the format of release 0.3",
-			"While a downgrade to 0.3 is still possible, the cluster may not detect a node that starts from a recent copy of its disk. That node can vote on guarded keys although it has forgotten some of its earlier votes.",
-		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys of partitions in which faults have destroyed a majority, and those of Redis; their histories end",
 			"when an operator accepts the loss",
@@ -162,14 +140,6 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		clockUncompared: {
 			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start, a pause or a jump of a clock",
 			"After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
-		},
-		olderMember: {
-			"older-member", "a request that needs a newer format", "while a member may have an earlier release",
-			"During an upgrade, new operations fail with `unsupported` until all members know them, including members that are down.",
-		},
-		formatVote: {
-			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
-			"Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new message format after an upgrade.",
 		},
 		longQueue: {
 			"long-queue", "a request that is refused as overloaded", "while its shard runs one request at a time, and has a long queue",
@@ -213,4 +183,4 @@ const Exclusions = `
     new addresses for more than one node                         separated nodes might never find each other again
     pauses and message delays above 30 s                         real nodes close their connections then, which the model does not do
     lost disks and other features beside small disks             their checkers need a history, which has too few keys to fill a disk
-    release 0.1                                                  it has no decisions; make upgrade runs it`
+    disks of releases before 0.9                                 the code cannot write them; test/compat starts recorded clusters`

@@ -14,12 +14,12 @@ import (
 
 // TestManualTellsOfEachExcuse fails if the checkers accept something that the manual does not tell users.
 func TestManualTellsOfEachExcuse(t *testing.T) {
-	page := plainText(t, "../../../docs/guarantees.md") + plainText(t, "../../../docs/upgrade.md")
+	page := plainText(t, "../../../docs/guarantees.md")
 	for e, terms := range excuses() {
 		if slices.Contains([]string{terms.name, terms.what, terms.when, terms.sentence}, "") {
 			t.Errorf("excuse %d is incomplete: %+v", e, terms)
 		} else if !strings.Contains(page, terms.sentence) {
-			t.Errorf("docs/guarantees.md and docs/upgrade.md lack the sentence of the excuse %s: %s", terms.name, terms.sentence)
+			t.Errorf("docs/guarantees.md lacks the sentence of the excuse %s: %s", terms.name, terms.sentence)
 		}
 	}
 }

@@ -53,7 +53,7 @@ type faultState struct {
 	skewCount       int           // how often a wall clock has jumped
 	healing         bool          // no new fault begins
 	lossEvents      int           // grows when a disk is lost
-	upgradedAt      time.Duration // when a node last got the newest release
+	upgradeBegun    bool          // a node has got the newest release
 	healedAt        time.Duration // when healing began
 }
 

@@ -118,7 +118,6 @@ type guardedKey struct {
 	name     core.Key
 	database uint8
 	expires  bool // its values may have an expiry
-	byWall   bool // a client has given it a TTL before all members had agreed on core.FormatAges
 	calls    []*guardedCall
 	holder   holder // if it is a lock
 	// retiredAt is when the promises have stopped holding for the key, because too many disks were lost.
@@ -144,7 +143,6 @@ type guardedCall struct {
 	lifetime        time.Duration // from which the node computes Expires
 	node            *process
 	gen             uint32
-	agreed          core.Format // by the shard that has taken the request
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
 	onlyExpiry      bool          // the write keeps the value
@@ -294,7 +292,6 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 	w, number := g.w, len(g.calls)
 	arrives := w.now + drawTime(g.rng, 2*w.plan.Latency)
 	call.node, call.began, call.deadline = p, w.now, arrives+timeout
-	call.key.byWall = call.key.byWall || call.lifetime != 0 && !w.hasAgreed(core.FormatAges)
 	g.calls, call.key.calls = append(g.calls, call), append(call.key.calls, call)
 	w.arriveAt(p, arrives, func() {
 		if !p.up {
@@ -326,9 +323,6 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	q.Connection = g.w.connectionOf(q.Req)
-	if l.view != nil {
-		call.agreed = l.view.Agreed
-	}
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
 		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call

@@ -33,7 +33,6 @@ type takenCopy struct {
 	fault     int
 	of        *process
 	later     map[*core.Accepted]bool // the votes that it lacks
-	oldFormat bool                    // some of them were cast before votes had numbers
 	witnesses [maxNodes]witness       // by index
 }
 
@@ -48,7 +47,6 @@ type restoredCopy struct {
 	names     []uint64      // with which the node has voted before; nil: there is no such copy
 	at        time.Duration // when it was restored
 	provable  bool          // all peers remember a newer stamp
-	oldFormat bool          // see takenCopy
 	witnesses [maxNodes]witness
 }
 
@@ -95,7 +93,7 @@ func (g *guardedRun) noteCopy(fault int, p *process) {
 func (g *guardedRun) noteVote(p *process, m *core.Accepted) {
 	for _, c := range g.disks.taken {
 		if c.of == p && m.Granted {
-			c.later[m], c.oldFormat = true, c.oldFormat || !g.w.hasAgreed(core.FormatAges)
+			c.later[m] = true
 		}
 	}
 }
@@ -123,7 +121,6 @@ func (g *guardedRun) noteRestore(fault int, p *process, age time.Duration) {
 	provable := age > 3*time.Minute && w.skewCount == 0 && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
 	restored := restoredCopy{names: p.votes.used, at: w.now, provable: provable}
 	i := slices.IndexFunc(g.disks.taken, func(c *takenCopy) bool { return c.fault == fault })
-	restored.oldFormat = g.disks.taken[i].oldFormat
 	restored.witnesses, g.disks.taken = g.disks.taken[i].witnesses, slices.Concat(g.disks.taken[:i], g.disks.taken[i+1:])
 	if g.disks.copies[p.index] = restored; slices.ContainsFunc(w.nodes, restored.isWitness) {
 		g.stats.ProvenCopies++
@@ -162,7 +159,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 	}
 	for _, q := range w.nodes {
 		if peer, member := v.Peer(q.id); member && peer.Status != core.Dead && old.isWitness(q) {
-			w.failUnless(old.oldFormat, voteOfOldRelease, "old disk", "%v votes on guarded keys with a copy of its disk, although %v has got a later vote", p.id, q.id)
+			w.fail("old disk", "%v votes on guarded keys with a copy of its disk, although %v has got a later vote", p.id, q.id)
 		}
 	}
 	w.report.Stats.Excuses[unnoticedCopy]++
@@ -191,9 +188,6 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	if slices.ContainsFunc(needed, func(q *process) bool {
 		return !q.isIn(working) || q.view.Acceptor == 0 || q.view.Guard.NameOrZero() != g.disks.guard
 	}) {
-		return
-	}
-	if r.LargeValue { // largeValues.checkOutcome judges it
 		return
 	}
 	if g.stats.Undisturbed++; r.Guarded == nil && r.GuardedPage == nil {
@@ -243,7 +237,7 @@ func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
 		}
 		late := call.began - origin.ended - origin.lifetime
 		if origin.result.Code == core.CodeOK && late > expiryDelay && g.disks.changed < origin.began && g.w.undisturbedSince(origin.began) {
-			g.w.failUnless(call.key.byWall, guardedOfOldRelease, "expiry", "%v has a value %v after its TTL of %v", call.key.key(), late, origin.lifetime)
+			g.w.fail("expiry", "%v has a value %v after its TTL of %v", call.key.key(), late, origin.lifetime)
 		}
 		return
 	}

@@ -52,10 +52,6 @@ type keyHistory struct {
 	everRemoved      bool          // an owner has removed the key at some time
 	written          time.Duration // time of the latest mint
 	entryRemovedAt   time.Duration // when a clock entry was last removed
-	partial          bool          // owners may have got a change without an earlier one
-	// unseenCounts says that such an owner has removed a change, but not the increments that this change had seen. They
-	// still count, although the history has them as replaced.
-	unseenCounts bool
 
 	// lost has the mints that are on no disk any more. notRestored has those that a node has lost with its disk, until all owners
 	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
@@ -237,7 +233,6 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 			h.report.Stats.Dropped++
 		}
 		if at, ok := k.At(v.Dot); !ok {
-			k.notePartial(l.view.Agreed, set)
 			h.noteMint(p, k, &set, v)
 			if hint {
 				h.report.Stats.Hints.Minted++
@@ -330,10 +325,6 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		past = k.replacedBy(set)
 	case wr.context != nil:
 		past = wr.context.seen
-	}
-	if k.partial && !wr.counts() {
-		had, _ := k.CoveredBy(set.Clock)
-		past.Minus(had).Minus(k.removed).Each(func(i int) { k.unseenCounts = k.unseenCounts || k.mints[i].write.counts() })
 	}
 	if at := h.earlierMint(p, wr, &m); at >= 0 && wr.attempts < 2 {
 		h.fail("minted twice", "%v mints write %d to %s as %v, and has already minted it as %v; the client sent it once",

@@ -8,7 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxLimitRequests is how often an operator asks for a limit of fallbacks, which a cluster refuses until it is upgraded.
+// maxLimitRequests is how often an operator asks for a limit of fallbacks before giving up.
 const maxLimitRequests = 15
 
 // WithFallbackLimit lets operators limit the fallbacks at the beginning, and change or lift the limit later. Plans in which no

@@ -236,25 +236,3 @@ func holdersCutOff(t *testing.T) string {
 	s.run(removalTime)
 	return s.end()
 }
-
-// A cluster refuses a limit until all members can read it, and then refuses older releases.
-func TestLimitNeedsFormat(t *testing.T) {
-	plan := manualPlan(1, MinNodes)
-	plan.FirstFormat = core.FormatRows
-	s := stage{formCluster(plan, nil), t}
-	for _, p := range s.w.nodes {
-		o := &operator{kind: Limit, fallbacks: 1}
-		s.w.crew.addOperator(o)
-		s.await("the last request", func() bool { return o.state == opDone })
-		if p.ctl.control.Status().Decisions.Fallbacks.EverLimited {
-			t.Fatalf("the limit is set before %v is upgraded", p.id)
-		}
-		s.w.faults.upgrade(-1, 1<<p.index)
-		s.w.start(p)
-	}
-	s.run(10 * time.Second)
-	s.setLimit(1, 0)
-	if !s.w.hasAgreed(core.FormatFallbackLimits) {
-		t.Error("the members have not agreed on the format of the limit")
-	}
-}

@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"strconv"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // startHotClients lets Redis clients use two hot keys until a time: a set and a rate limiter. Each command goes to a
 // random node, whose own record may be out of date.
 func (r *redisRun) startHotClients(until time.Duration) {
-	if !r.w.hasAgreed(core.FormatAges) { // the model of Redis does not know TTLs by wall clocks
-		return
-	}
 	r.useHotKey(r.newHotKey(), until, r.drawSetCall)
 	r.useHotKey(r.newHotKey(), until, r.drawLimiterCall)
 }

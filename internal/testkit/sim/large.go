@@ -61,14 +61,3 @@ func hasSummary(m core.Message) bool {
 	}
 	return false
 }
-
-// needsSummaries reports whether a message needs core.FormatSummaries.
-func needsSummaries(m core.Message) bool {
-	switch m := m.(type) {
-	case *core.Read:
-		return m.Names != nil || m.Since != nil
-	case *core.Forward:
-		return m.Update.IsTransaction() && m.Update.Transaction.Reads != nil
-	}
-	return hasSummary(m)
-}

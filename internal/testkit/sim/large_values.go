@@ -31,7 +31,6 @@ const (
 // LargeValueStats counts what has happened to large guarded values.
 type LargeValueStats struct {
 	Written, Read uint64
-	Refused       uint64 // because of an older member
 	Postponed     uint64 // answers
 	SentBytes     uint64
 }
@@ -85,7 +84,9 @@ func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) 
 	if len(l.sizes) == 0 || call.key == nil {
 		return
 	}
-	l.checkOutcome(p, call, r)
+	if isPadded := l.sizes[string(call.write.Value.Data)] != 0; isPadded && r.Result.Outcome == core.Written {
+		l.stats.Written++
+	}
 	if found := r.Result.Guarded; found != nil {
 		r.Result.Guarded = new(l.unpadded(p, *found))
 	}
@@ -97,19 +98,6 @@ func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) 
 			short.Items[i].Value = l.unpadded(p, short.Items[i].Value)
 		}
 		r.Result.GuardedPage = &short
-	}
-}
-
-// checkOutcome checks that only a large value is refused for its size, and only until its node has agreed on the format.
-func (l *largeValues) checkOutcome(p *process, call *guardedCall, r *core.Reply) {
-	isPadded := l.sizes[string(call.write.Value.Data)] != 0
-	switch {
-	case r.Result.LargeValue && (!isPadded || call.agreed >= core.FormatLargeValues):
-		l.w.fail("large value", "%v refuses %d bytes for %v with the format %d", p.id, r.Request.Size(), call.key.key(), call.agreed)
-	case r.Result.LargeValue:
-		l.stats.Refused++
-	case r.Result.Outcome == core.Written && isPadded:
-		l.stats.Written++
 	}
 }
 
@@ -157,13 +145,4 @@ func largeValueBytes(m core.Message) (size int) {
 		return 0
 	}
 	return size
-}
-
-// needsLargeValues reports whether a message needs core.FormatLargeValues.
-func needsLargeValues(m core.Message) bool {
-	if accept, ok := m.(*core.Accept); ok && accept.DataOf != 0 {
-		return true
-	}
-	_, isPostponed := m.(*core.Postponed)
-	return isPostponed || largeValueBytes(m) > 0
 }

@@ -67,9 +67,6 @@ func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, sla
 				furthest = e
 			}
 			r := state.(register)
-			if r.lasts != 0 && g.w.excusedIf(k.byWall, guardedOfOldRelease) {
-				r.lasts = max(1, min(r.lasts, time.Duration(r.expires)-epoch-slack))
-			}
 			if next, ok := r.apply(&e, slack); ok && steps < maxJudgeSteps {
 				states = append(states, next)
 			}

@@ -88,7 +88,7 @@ func (g *guardedRun) believe(l *locker, k *guardedKey, call *guardedCall, token 
 	w, before := g.w, k.holder
 	switch {
 	case before.locker != l && w.now < before.until:
-		w.failUnless(k.byWall, guardedOfOldRelease, "two holders", "client %d gets %v, which client %d holds for another %v", l.name, k.key(), before.locker.name, before.until-w.now)
+		w.fail("two holders", "client %d gets %v, which client %d holds for another %v", l.name, k.key(), before.locker.name, before.until-w.now)
 	case token <= before.token:
 		w.fail("two holders", "client %d gets %v with the token %d, after %d", l.name, k.key(), token, before.token)
 	case call.write.If == core.IfVersion:

@@ -20,8 +20,6 @@ type mixedKey struct {
 	inTurn    bool
 	ofVisitor bool      // only an application uses the key
 	lost      audit.Set // mints that were on no disk at some time
-	// oldFormat is set if a node has written the key before it had agreed on core.FormatLives, or changed it before core.FormatHiddenLives.
-	oldFormat bool
 	// wrongClock is set if a node has written the key by a wrong clock that it could not compare with others.
 	wrongClock bool
 }
@@ -99,8 +97,6 @@ func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *versi
 			continue
 		}
 		isMinted = true
-		tooOld := l.view.Agreed < core.FormatLives || l.view.Agreed < core.FormatHiddenLives && v.Kind != version.Value
-		k.mixed.oldFormat = k.mixed.oldFormat || tooOld
 		uncompared := l.view.Clock.At(core.Now{Wall: h.wall(p), Mono: h.mono(p)}) == core.ClockUnknown
 		k.mixed.wrongClock = k.mixed.wrongClock || uncompared && p.skew.Abs() > core.MaxClockError
 	}

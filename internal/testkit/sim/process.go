@@ -191,7 +191,7 @@ func (w *facts) wall(p *process) time.Duration { return epoch + w.now + p.skew }
 
 // start starts a process on the node's disk.
 func (w *world) start(p *process) {
-	if !p.joined && w.upgradedAt > 0 { // operators add no node with the earlier release once they have begun to upgrade
+	if !p.joined && w.upgradeBegun { // operators add no node with the earlier release once they have begun to upgrade
 		p.format = core.FormatNewest
 	}
 	p.disk.Recover()

@@ -205,10 +205,6 @@ func (r *redisRun) work() {
 	if r.working = w.now < r.busyUntil && !w.healing; !r.working {
 		return
 	}
-	if !w.hasAgreed(core.FormatAges) { // the model of Redis does not know TTLs by wall clocks
-		r.working = false
-		return
-	}
 	k, usual := r.chooseKey(), w.load.chooseNode(&client{rng: rng})
 	for range min(1+rng.IntN(maxRedisClients), maxRedisClients-k.clients) {
 		k.clients++

@@ -32,7 +32,7 @@ const (
 func (r *redisRun) checkProgress() {
 	w := r.w
 	clients := pick(r.rng, 20, 100)
-	large := r.rng.IntN(2) == 0 && w.hasAgreed(core.FormatLargeTransactions)
+	large := r.rng.IntN(2) == 0
 	if w.plan.Calls.MaxRunning != 0 {
 		// A shard that runs one request at a time cannot read hundreds of keys within the timeout.
 		clients = 10
@@ -152,7 +152,7 @@ func (r *redisRun) steadyGroup(first *process) uint32 {
 			isCutOff := w.trouble.isCut(p, q) && w.trouble.isCut(q, p)
 			return !q.isIn(group) && !isDown && !isCutOff
 		}
-		if !votes || v.Agreed < core.FormatWaitlists || slices.ContainsFunc(w.nodes, interferes) {
+		if !votes || slices.ContainsFunc(w.nodes, interferes) {
 			return 0
 		}
 	}

@@ -114,7 +114,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		if p.up {
 			r.Req, r.Options = core.ReqID(all[0].number), like.options
 			r.Arrived, r.Deadline = w.mono(p), w.mono(p)+like.timeout
-			if watches && w.hasAgreed(core.FormatWatchSurveys) {
+			if watches {
 				r.Op, r.List, r.Watch = core.OpWatch, nil, &core.Watch{Collection: r.Collection()}
 			}
 			w.input(p, w.shardOf(p, r.Position()), r)

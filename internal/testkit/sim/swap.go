@@ -105,7 +105,7 @@ func (w *crew) operateSwap(o *operator) {
 // swapDisk stops a node that may stop, and mostly gives it an empty disk. by has allowed it.
 func (w *crew) swapDisk(o *operator, by *process) {
 	p := o.node
-	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) || !w.hasAgreed(core.FormatFill) {
+	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) {
 		return
 	}
 	seeds := knownAddrs(p)

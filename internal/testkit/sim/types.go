@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -63,11 +62,6 @@ func (p *Plan) typeOf(key int) types.Type {
 }
 
 func (k *keyHistory) isTyped() bool { return k.typ != types.None }
-
-// notePartial notes that owners may get only the changed part of a set in which a node has minted a version.
-func (k *keyHistory) notePartial(agreed core.Format, set version.Siblings) {
-	k.partial = k.partial || k.isTyped() && agreed < core.FormatDifferences && set.Size() > coordinator.LargeSetBytes
-}
 
 // drawTyped chooses the next operation on a counter, set or map.
 func (c *client) drawTyped(w *world) *operation {

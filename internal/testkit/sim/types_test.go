@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -119,38 +118,17 @@ func TestLatePutReplacesAnIncrement(t *testing.T) {
 	s.expect("late")
 }
 
-// getPartly reads a counter from an owner that has missed the second of three increments, and got only the changes of the
-// third one. Before that, the counter grows to more than size bytes, because n2 restarts often.
-func (s *story) getPartly(agreed core.Format, size int) {
-	s.t.Helper()
-	set, start := version.Siblings{}, uint64(1)
-	for ; set.Size() <= size; start++ {
-		set = s.addAt("n2", start, set).Set
-	}
-	s.k.notePartial(agreed, set)
-	first := s.add(set)
-	third := s.addAt("n2", start, s.add(first))
+// The owner has missed the second of three increments, and has got only the changes of the third one.
+func TestPartOfCounter(t *testing.T) {
+	s := newCounterStory(t)
+	first := s.add(s.addAt("n2", 1, version.Siblings{}).Set)
+	third := s.addAt("n2", 2, s.add(first))
 	got, err := version.Merge(first, third.Delta)
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
 	s.w.emit(finished{o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock}})
-}
-
-func TestPartOfSmallCounter(t *testing.T) {
-	s := newCounterStory(t)
-	s.getPartly(core.FormatRows, 0)
-	s.expect("false sibling")
-}
-
-// With an older format, owners get only the changes of a large counter, so one of them may show a later change without an earlier one.
-func TestPartOfLargeCounter(t *testing.T) {
-	s := newCounterStory(t)
-	s.getPartly(core.FormatRows, coordinator.LargeSetBytes)
-	s.expect()
-	s = newCounterStory(t)
-	s.getPartly(core.FormatDifferences, coordinator.LargeSetBytes)
 	s.expect("false sibling")
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// Some clusters begin with the format of an earlier release, and are upgraded node by node while other faults happen. A node that is
+// Some clusters begin with the format of the previous release, and are upgraded node by node while other faults happen. A node that is
 // not upgraded runs today's code, but announces and agrees on no newer format. make upgrade runs the real programs.
 
 // UpgradeStats counts events of upgrades.
@@ -17,25 +17,34 @@ type UpgradeStats struct {
 	AmidFaults uint64 // those of them while a fault was active
 }
 
-// agreementTimeout is how long members may need to agree on the newest format by themselves: ten minutes, and a vote.
-const agreementTimeout = 12 * time.Minute
+const (
+	// trialPeriod is how long all members must have run the newest release before they agree on its format.
+	trialPeriod = 10 * time.Minute
 
-// WithUpgrade lets the cluster of a plan begin with the format of release 0.2 to 0.7. Today's code cannot act like release 0.1, which
-// has no decisions. Plans in which no process may end stay as they are.
+	// agreementTimeout is how long members may need to agree on the newest format: the trial period, and a vote.
+	agreementTimeout = trialPeriod + 2*time.Minute
+)
+
+// WithUpgrade lets the cluster of a plan begin with the format of the previous release. Plans in which no process may end stay as
+// they are.
 func (p *Plan) WithUpgrade() *Plan {
 	if p.HintsOnly {
 		return p
 	}
 	rng := core.Stream(p.Seed, "sim/upgrade")
-	p.FirstFormat = pick(rng, core.FormatTypes, core.FormatGuarded, core.FormatRows, core.FormatDifferences, core.FormatSummaries, core.FormatDecisionLines)
+	p.FirstFormat = core.FormatOldest
 	at, pause := drawTime(rng, p.Length/4), pick(rng, 10*time.Second, p.Length/20)
 	for _, i := range rng.Perm(p.Nodes) {
 		at += drawTime(rng, pause)
 		p.Faults = append(p.Faults, Fault{At: at, For: drawTime(rng, 3*time.Second), Kind: Upgrade, Nodes: 1 << i})
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, at, 6*time.Second))
 	}
-	for range 3 { // these meet the agreement, if a request asks for it
-		p.addFault(rng, p.drawAnyFault(rng, at+drawTime(rng, 6*time.Second)))
+	// These faults meet the agreement, unless all nodes have restarted during the trial period, which then begins again.
+	if agreement := at + trialPeriod; agreement < p.Length {
+		for range 3 {
+			p.addFault(rng, p.drawAnyFault(rng, agreement+drawTime(rng, 6*time.Second)))
+		}
+		p.Bursts = append(p.Bursts, p.drawBurst(rng, agreement, 10*time.Second))
 	}
 	p.sortFaults()
 	return p
@@ -47,7 +56,7 @@ func (w *injector) upgrade(fault int, nodes uint32) (stopped bool) {
 		if !p.isIn(nodes) || p.format == core.FormatNewest {
 			continue
 		}
-		p.format, w.upgradedAt = core.FormatNewest, w.now
+		p.format, w.upgradeBegun = core.FormatNewest, true
 		switch {
 		case p.outsider:
 			w.stop(p)
@@ -60,19 +69,14 @@ func (w *injector) upgrade(fault int, nodes uint32) (stopped bool) {
 	return stopped
 }
 
-// hadOlderRelease reports whether a node has had an earlier release since a time.
-func (w *facts) hadOlderRelease(since time.Duration) bool {
-	return w.upgradedAt > since || slices.ContainsFunc(w.nodes, func(p *process) bool { return p.format < core.FormatNewest })
-}
-
-// hasAgreed reports whether all members know that the cluster has agreed on a format.
-func (w *facts) hasAgreed(f core.Format) bool {
-	return w.plan.FirstFormat == 0 || !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && p.agreed < f })
+// hasAgreed reports whether all members know that the cluster has agreed on the newest format.
+func (w *facts) hasAgreed() bool {
+	return w.plan.FirstFormat == 0 || !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && p.agreed < core.FormatNewest })
 }
 
 // waitUntilAgreed runs until the members of a settled cluster have agreed on the newest format.
 func (w *world) waitUntilAgreed() {
-	for end := w.now + agreementTimeout; !w.hasAgreed(core.FormatNewest) && !w.aborted; w.runUntil(w.now + 10*time.Second) {
+	for end := w.now + agreementTimeout; !w.hasAgreed() && !w.aborted; w.runUntil(w.now + 10*time.Second) {
 		if w.now > end {
 			w.fail("format", "the members have not agreed on the newest format %v after all faults have ended", w.now-w.healedAt)
 			return

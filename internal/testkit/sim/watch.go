@@ -119,7 +119,7 @@ func (t *watcher) disconnect() {
 // disturbed returns a cursor that is as valid as c, and leads to a rare step: a move to a standby, the comparison of a new
 // standby, or more differences than the few short keys of a plan can cause.
 func (t *watcher) disturbed(c core.Cursor) core.Cursor {
-	if len(c.Sources) < 2 || !t.w.hasAgreed(core.FormatWatchSurveys) || len(c.Sources[0].Differs) > 0 {
+	if len(c.Sources) < 2 || len(c.Sources[0].Differs) > 0 {
 		return c
 	}
 	if t.watch.Resumes {

@@ -255,13 +255,6 @@
     - in: machine/coordinator.writing.localWrite
       skip: if minted :=
 
-- name: collections-early
-  mistake: A node asks for collections before all members know that question.
-  edits:
-    - in: machine/coordinator.Coordinator.SubmitBulk
-      condition: q.ListsCollections()
-      code: 'false'
-
 - name: keep-other-sources
   mistake: A cursor does not note an event that its standbys may never get.
   edits:
@@ -298,12 +291,6 @@
   edits:
     - in: machine/coordinator.newNextCursor
       skip: c.interim =
-
-- name: older-states-at-once
-  mistake: A standby that takes over sends the rows that differ in the same step as the cursor that names them.
-  edits:
-    - in: machine/coordinator.nextCursor.mustWithhold
-      start: return false
 
 - name: resume-trusts-cursor
   mistake: A watcher that keeps only current cursors counts as having got nothing after its latest one.
