@@ -104,12 +104,14 @@ const (
 	onIngest            // one of the fault's nodes begins an ingest; the fault begins before it ends
 	onBystander         // a layout change begins that moves no partition of the fault's node; otherwise the fault never begins
 	onForward           // a node gets an increment, a transaction or a guarded write from a peer; only that node fails
+	onAgreement         // the first member learns that the cluster has agreed on a newer format
 )
 
 // String returns the name of the trigger.
 func (t trigger) String() string {
 	return [...]string{
 		noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest", onBystander: "bystander", onForward: "forward",
+		onAgreement: "agreement",
 	}[t]
 }
 
@@ -120,6 +122,9 @@ func (t trigger) maxWait() time.Duration {
 	}
 	if t == onIngest {
 		return 20 * time.Minute
+	}
+	if t == onAgreement {
+		return agreementTimeout - trialPeriod
 	}
 	return 30 * time.Second
 }

@@ -35,11 +35,11 @@ func (w *injector) scheduleFault(i int) {
 }
 
 // fireTrigger starts the faults that wait for t, after a random delay up to within. Only the phases of a layout change
-// trigger the faults of other nodes than p.
+// and an agreement trigger the faults of other nodes than p.
 func (w *injector) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
-		if f.On != t || t != onCopy && t != onMoved && !p.isIn(f.Nodes) {
+		if f.On != t || t != onCopy && t != onMoved && t != onAgreement && !p.isIn(f.Nodes) {
 			return false
 		}
 		if f.Kind == Away { // before the node can send its unowned keys to their owners
@@ -90,7 +90,7 @@ func (w *injector) startFault(i int) {
 // applyFault applies the effect of a fault to the nodes, and reports whether it affects any.
 // updateNetwork applies the effects on the network.
 func (w *injector) applyFault(i int, f *Fault) (affected bool) {
-	if f.Kind.changesCluster() && w.hasOldPair() {
+	if f.Kind.changesCluster() && w.hasOldPair() || w.plan.spoilsTrial(f) {
 		return false
 	}
 	switch f.Kind {

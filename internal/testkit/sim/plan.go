@@ -53,6 +53,7 @@ type Plan struct {
 	PrefetchTime time.Duration  // the mean time of a prefetch; 0: the nodes do not prefetch
 	RestoreShare float64        // of the operations of clients
 	FirstFormat  core.Format    // that the nodes read at the beginning; 0: the newest one
+	TrialFrom    time.Duration  // from then on no fault restarts a node for agreementTimeout; 0: there is no such pause
 	Visitors     int            // of applications; see WithApplications
 	Transactions bool           // see WithTransactions
 	FirstOwner   bool           // the writes of mixed keys go to their first owners

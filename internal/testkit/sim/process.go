@@ -142,6 +142,9 @@ func (w *world) noteView(p *process, v *core.View) {
 		p.joined, p.joinedAt = true, w.now
 		w.trace.printf(w.now, "%v has joined", p.id)
 	}
+	if v.Agreed > p.agreed && p.agreed != 0 {
+		w.faults.fireTrigger(onAgreement, p, w.plan.Latency) // often before the other members learn of it
+	}
 	p.agreed = v.Agreed
 	w.noteDatacentre(p, v)
 	stamp, dc := v.Stamp(), &w.datacentres[p.home]

@@ -360,6 +360,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 	if s.Hours() >= rareHours {
 		must["acknowledged versions lost with their disks"] = s.LostDisks.VersionsGone
 		must["judged writes that were forwarded to a stopping node"] = s.Availability.ToStopping
+		must["agreements on a format during faults"] = s.Upgrades.AmidFaults
 		must["reads with a reduced quorum"] = s.Reduced.Reads
 		must["bystanders that missed a layout change"] = s.Bystanders.Missed
 		must["new disks that joined with an outdated layout"] = s.Absentees.OutdatedJoins

@@ -39,15 +39,28 @@ func (p *Plan) WithUpgrade() *Plan {
 		p.Faults = append(p.Faults, Fault{At: at, For: drawTime(rng, 3*time.Second), Kind: Upgrade, Nodes: 1 << i})
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, at, 6*time.Second))
 	}
-	// These faults meet the agreement, unless all nodes have restarted during the trial period, which then begins again.
-	if agreement := at + trialPeriod; agreement < p.Length {
+	// Each start of a process begins the trial period again. Without a pause in the restarts, the members would agree only after
+	// all faults have ended.
+	if at+agreementTimeout < p.Length && rng.IntN(2) == 0 {
+		p.TrialFrom = at
 		for range 3 {
-			p.addFault(rng, p.drawAnyFault(rng, agreement+drawTime(rng, 6*time.Second)))
+			f := p.drawAnyFault(rng, at+trialPeriod)
+			f.On = onAgreement
+			p.Faults = append(p.Faults, f)
 		}
-		p.Bursts = append(p.Bursts, p.drawBurst(rng, agreement, 10*time.Second))
+		p.Bursts = append(p.Bursts, p.drawBurst(rng, at+trialPeriod, 10*time.Second))
 	}
 	p.sortFaults()
 	return p
+}
+
+// spoilsTrial reports whether a fault would start a process while the plan leaves the members time to agree on the newest format.
+func (p *Plan) spoilsTrial(f *Fault) bool {
+	inTrial := p.TrialFrom != 0 && f.At >= p.TrialFrom && f.At < p.TrialFrom+agreementTimeout
+	if !inTrial || f.On == onAgreement {
+		return false
+	}
+	return slices.Contains([]FaultKind{Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Shutdown, Disrupt, Swap, Grow}, f.Kind)
 }
 
 // upgrade installs the newest release on some nodes, and stops those that run an earlier one. It reports whether there are any.
