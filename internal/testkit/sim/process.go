@@ -142,6 +142,9 @@ func (w *world) noteView(p *process, v *core.View) {
 		p.joined, p.joinedAt = true, w.now
 		w.trace.printf(w.now, "%v has joined", p.id)
 	}
+	if v.Agreed > p.agreed && p.agreed != 0 {
+		w.faults.fireTrigger(onAgreement, p, w.plan.Latency) // often before the other members learn of it
+	}
 	p.agreed = v.Agreed
 	w.noteDatacentre(p, v)
 	stamp, dc := v.Stamp(), &w.datacentres[p.home]
@@ -191,7 +194,7 @@ func (w *facts) wall(p *process) time.Duration { return epoch + w.now + p.skew }
 
 // start starts a process on the node's disk.
 func (w *world) start(p *process) {
-	if !p.joined && w.upgradedAt > 0 { // operators add no node with the earlier release once they have begun to upgrade
+	if !p.joined && w.upgradeBegun { // operators add no node with the earlier release once they have begun to upgrade
 		p.format = core.FormatNewest
 	}
 	p.disk.Recover()
