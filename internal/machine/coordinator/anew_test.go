@@ -162,7 +162,7 @@ func TestForwardKeepsItsStartAfterALayoutChange(t *testing.T) {
 			c.answer(b, first)
 			again := b.take(owner)
 			was, is := first.Msg.(*core.Forward), again.Msg.(*core.Forward)
-			if is.Start != c.start || (is.Limit == was.Limit) != (c.start == was.Start) || is.Attempt == was.Attempt {
+			if is.Start != c.start || (is.BeginBy == was.BeginBy) != (c.start == was.Start) || is.Attempt == was.Attempt {
 				t.Errorf("the second forward is %+v; the first one was %+v", is, was)
 			}
 			b.refuse(again) // this does not show whether the first one was executed
@@ -224,7 +224,7 @@ func TestForwardKeepsItsStartAfterAFallback(t *testing.T) {
 	b.answer(b.read(), &core.ReadReply{})
 	is := b.sent[len(b.sent)-1]
 	was, known := asked[is.To]
-	if m, ok := is.Msg.(*core.Forward); !ok || !known || m.Start != 1 || m.Limit != was.Msg.(*core.Forward).Limit {
+	if m, ok := is.Msg.(*core.Forward); !ok || !known || m.Start != 1 || m.BeginBy != was.Msg.(*core.Forward).BeginBy {
 		t.Errorf("the second forward to %s is %+v; the first one was %+v", is.To, is.Msg, was.Msg)
 	}
 }

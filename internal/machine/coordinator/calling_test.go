@@ -530,7 +530,6 @@ func TestIsolatedNodeRefusesSoon(t *testing.T) {
 		for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
 			for _, op := range []core.Op{core.OpGet, core.OpPut, core.OpDelete, core.OpUpdate} {
 				b := newBench(t, "a", nodes)
-				b.typesView(b.Coordinator.view.ReadLayout())
 				b.believe(core.Dead, "b", "c", "d", "e", "f")
 				r := b.put(nodes == 3)
 				r.Op, r.Options.Quorum, r.Options.Overwrite = op, quorum, op != core.OpGet

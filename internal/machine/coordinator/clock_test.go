@@ -8,10 +8,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// clockView installs a view in which all members know the lives of keys.
+// clockView installs a view with a state of this node's clock.
 func (b *bench) clockView(clock core.ClockState) {
 	v := *b.Coordinator.view
-	v.Agreed, v.Peers = core.FormatLives, nil
+	v.Peers = nil
 	v.Clock = core.Clock{State: clock, Origin: b.now.Wall - b.now.Mono}
 	b.setView(&v)
 }
@@ -112,12 +112,10 @@ func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
 	}
 }
 
-// A change with a TTL is forwarded only after the members have agreed on its format. Without lives, the receiver would write the
-// whole key again, which can undo concurrent changes.
+// Without a life, the receiver of a change with a TTL would write the whole key again, which can undo concurrent changes.
 func TestForwardedChangeWithTTLHasALife(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockRight)
-	b.Coordinator.view.Agreed = core.FormatTypes
 	m := b.forwardOf()
 	m.Op, m.Value, m.Update = core.OpUpdate, nil, increment(1)
 	m.Options.Overwrite, m.Options.Expires = true, int64(b.now.Wall+time.Minute)

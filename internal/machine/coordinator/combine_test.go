@@ -15,7 +15,6 @@ import (
 // newCounterBench returns an owner of a counter. Its peers store nothing.
 func newCounterBench(t *testing.T) *bench {
 	b := newBench(t, "a", 3)
-	b.typesView(b.Coordinator.view.ReadLayout())
 	return b
 }
 

@@ -8,14 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// agreeOn tells the coordinator that the members have agreed on a format.
-func (b *bench) agreeOn(f core.Format) {
-	v := *b.Coordinator.view
-	v.Agreed = f
-	b.SetView(b.now, &v, &b.out)
-	b.collect()
-}
-
 // keep durably stores a set of the key that this node owns.
 func (b *bench) keep(set version.Siblings) {
 	b.replica.Apply(newKey(b.key(true)), set, &b.out)
@@ -56,7 +48,6 @@ func (b *bench) getForWrite(o core.Options, answer version.Siblings) core.Result
 // readUnconfirmed is the scenario read-unconfirmed: a GETDEL finds a tombstone that only this node has.
 func readUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatOrdinaryTransactions)
 	if before, _ := valueAndTombstone(); !b.getForWrite(core.Options{}, before).Unconfirmed {
 		return "the result does not say that one node has the tombstone"
 	}
@@ -66,19 +57,16 @@ func readUnconfirmed(t *testing.T) string {
 func TestWhenAReadIsConfirmed(t *testing.T) {
 	before, after := valueAndTombstone()
 	for name, c := range map[string]struct {
-		agreed      core.Format
 		options     core.Options
 		answer      version.Siblings
 		unconfirmed bool
 	}{
-		"two equal answers":  {core.FormatOrdinaryTransactions, core.Options{}, after, false},
-		"fewer reads than W": {core.FormatOrdinaryTransactions, core.Options{R: 1}, after, true},
-		"a larger W":         {core.FormatOrdinaryTransactions, core.Options{W: 3}, after, true},
-		"one copy is W":      {core.FormatOrdinaryTransactions, core.Options{W: 1}, before, false},
-		"older members":      {core.FormatRows, core.Options{}, before, false},
+		"two equal answers":  {core.Options{}, after, false},
+		"fewer reads than W": {core.Options{R: 1}, after, true},
+		"a larger W":         {core.Options{W: 3}, after, true},
+		"one copy is W":      {core.Options{W: 1}, before, false},
 	} {
 		b := newBench(t, "a", 3)
-		b.agreeOn(c.agreed)
 		if got := b.getForWrite(c.options, c.answer); got.Code != core.CodeNotFound || got.Unconfirmed != c.unconfirmed {
 			t.Errorf("%s: %+v", name, got)
 		}
@@ -89,7 +77,6 @@ func TestWhenAReadIsConfirmed(t *testing.T) {
 func TestReadIsUnconfirmedWithoutTheNextOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.view(layout(t, 3), layout(t, 26))
-	b.agreeOn(core.FormatOrdinaryTransactions)
 	if _, after := valueAndTombstone(); !b.getForWrite(core.Options{}, after).Unconfirmed {
 		t.Error("the read counts as confirmed")
 	}
@@ -98,7 +85,6 @@ func TestReadIsUnconfirmedWithoutTheNextOwners(t *testing.T) {
 // listUnconfirmed is the scenario list-unconfirmed: of three keys, both owners that are read have only the second one.
 func listUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatOrdinaryTransactions)
 	p, keys := b.keysOf(b.key(true), 3)
 	b.hold(keys[0], keys[1])
 	b.list(p, core.Key{}, core.Options{R: 1, ForWrite: true}, core.ListOptions{}) // it reads W owners all the same
@@ -112,7 +98,6 @@ func listUnconfirmed(t *testing.T) string {
 // A confirmation may carry a delete, so it also goes to the owners that have refused writes for lack of space.
 func TestConfirmationReplicatesWhatWasFound(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.agreeOn(core.FormatOrdinaryTransactions)
 	before, after := valueAndTombstone()
 	b.keep(after)
 	b.full["b"], b.full["c"] = core.Never, core.Never

@@ -75,7 +75,7 @@ func layout(t *testing.T, nodes int) *ring.Layout {
 }
 
 func (b *bench) view(live ...*ring.Layout) {
-	v := &core.View{Self: b.shard.Self, Cluster: 1, Agreed: coretest.Format(), Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}}
+	v := &core.View{Self: b.shard.Self, Cluster: 1, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}}
 	if len(live) > 1 {
 		v.Layouts.Phase = core.PhaseCopy
 	}

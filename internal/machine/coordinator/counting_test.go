@@ -5,19 +5,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
-
-// typesView installs a view in which all members know counters, sets and maps.
-func (b *bench) typesView(l *ring.Layout) {
-	b.setView(&core.View{
-		Self: b.shard.Self, Cluster: 1, Agreed: max(core.FormatTypes, coretest.Format()),
-		Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
-	})
-}
 
 // increment returns a request that adds 1 to a counter that this node owns.
 func (b *bench) increment() core.Request {

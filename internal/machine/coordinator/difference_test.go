@@ -12,9 +12,8 @@ import (
 )
 
 // persistLarge removes the TTL of a value of 1 KiB that node b has written some time ago. It returns the message to b.
-func persistLarge(t *testing.T, agreed core.Format, age time.Duration) (*bench, core.Envelope) {
+func persistLarge(t *testing.T, age time.Duration) (*bench, core.Envelope) {
 	b := newBench(t, "a", 3)
-	b.agreeOn(agreed)
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	stored, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: int64(b.now.Wall - age), Data: make([]byte, 1<<10)})
 	b.submit(b.update(true, types.None, types.Change{Action: types.Expire}))
@@ -25,15 +24,13 @@ func persistLarge(t *testing.T, agreed core.Format, age time.Duration) (*bench, 
 
 func TestWhenOwnersGetOnlyADifference(t *testing.T) {
 	for name, c := range map[string]struct {
-		agreed   core.Format
 		age      time.Duration
 		versions int
 	}{
-		"one writer":      {core.FormatDifferences, time.Second, 1},
-		"several writers": {core.FormatDifferences, ms, 2},
-		"older members":   {core.FormatDifferences - 1, time.Second, 2},
+		"one writer":      {time.Second, 1},
+		"several writers": {ms, 2},
 	} {
-		_, e := persistLarge(t, c.agreed, c.age)
+		_, e := persistLarge(t, c.age)
 		if m := e.Msg.(*core.Apply); len(m.Set.Versions) != c.versions || (m.Whole != 0) != (c.versions == 1) {
 			t.Errorf("%s: the owner gets %d versions and the digest %x; want %d versions", name, len(m.Set.Versions), m.Whole, c.versions)
 		}
@@ -41,9 +38,8 @@ func TestWhenOwnersGetOnlyADifference(t *testing.T) {
 }
 
 // changeLarge adds a member again to a large set that node b has just written. It returns the set, and the message to b.
-func changeLarge(t *testing.T, agreed core.Format) (version.Siblings, *core.Apply) {
+func changeLarge(t *testing.T) (version.Siblings, *core.Apply) {
 	b := newBench(t, "a", 3)
-	b.agreeOn(agreed)
 	members := &types.Update{Type: types.Set}
 	for i := range 8 {
 		members.Changes = append(members.Changes, types.Change{Action: types.Put, Field: bytes.Repeat([]byte{byte(i)}, LargeSetBytes/8)})
@@ -59,20 +55,14 @@ func changeLarge(t *testing.T, agreed core.Format) (version.Siblings, *core.Appl
 
 // largeDifference is the scenario large-difference: an owner must be able to tell that it has missed an earlier change.
 func largeDifference(t *testing.T) string {
-	if whole, m := changeLarge(t, core.FormatDifferences); len(m.Set.Versions) != 1 || m.Whole != core.DigestOf(whole) {
+	if whole, m := changeLarge(t); len(m.Set.Versions) != 1 || m.Whole != core.DigestOf(whole) {
 		return fmt.Sprintf("the owner gets %d versions and the digest %x", len(m.Set.Versions), m.Whole)
 	}
 	return ""
 }
 
-func TestOlderMembersGetThePartOfALargeSet(t *testing.T) {
-	if _, m := changeLarge(t, core.FormatRows); len(m.Set.Versions) != 1 || m.Whole != 0 {
-		t.Errorf("the owner gets %d versions and the digest %x; want one version and no digest", len(m.Set.Versions), m.Whole)
-	}
-}
-
 func TestOwnerThatRefusesADifferenceGetsTheWholeSet(t *testing.T) {
-	b, first := persistLarge(t, core.FormatDifferences, time.Second)
+	b, first := persistLarge(t, time.Second)
 	b.take("c")
 	for range 2 { // the network repeats the refusal
 		b.answer(first, &core.Refused{Why: core.RefusedDifference})

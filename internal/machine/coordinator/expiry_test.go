@@ -9,14 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// expiryView installs a view in which all members know values that expire, and the clock is right.
-func (b *bench) expiryView() {
-	v := *b.Coordinator.view
-	v.Agreed, v.Peers = core.FormatExpiry, nil
-	v.Clock = core.Clock{State: core.ClockRight, Origin: b.now.Wall - b.now.Mono}
-	b.setView(&v)
-}
-
 // expiring returns a put that expires in a minute.
 func (b *bench) expiring() core.Request {
 	r := b.put(true)
@@ -24,40 +16,10 @@ func (b *bench) expiring() core.Request {
 	return r
 }
 
-func TestExpiryNeedsAllMembers(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(b.expiring())
-	if r := b.result(); r.Code != core.CodeUnsupported || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
-		t.Errorf("with an older member: %+v", r)
-	}
-	v := *b.Coordinator.view
-	v.Possible, v.Peers = core.FormatExpiry, nil
-	b.setView(&v)
-	b.submit(b.expiring())
-	if b.silent(); b.NeedsFormat() == 0 || len(b.sent) > 0 {
-		t.Error("the write does not wait until the members agree")
-	}
-	b.expiryView()
-	if len(b.sent) != 2 || b.NeedsFormat() != 0 {
-		t.Error("the write does not begin when the members agree")
-	}
-	b.pass(5 * time.Second)
-	b.replies = nil
-	for format, want := range map[core.Format]core.Code{core.FormatReleased: core.CodeUnsupported, core.FormatExpiry: core.CodeTimeout} {
-		v.Format = format
-		b.setView(&v)
-		b.submit(b.expiring())
-		b.pass(5 * time.Second)
-		if r := b.result(); r.Code != want || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
-			t.Errorf("without an agreement in time, and with the format %d: %+v", format, r)
-		}
-	}
-}
-
 // A get shows a value until it expires, and then a context that covers it.
 func TestGetAfterTheExpiry(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.expiryView()
+	b.clockView(core.ClockRight)
 	put := b.expiring()
 	b.submit(put)
 	b.commit()
@@ -79,7 +41,7 @@ func TestGetAfterTheExpiry(t *testing.T) {
 // A restore writes all siblings in one step. A retry finds them.
 func TestRestoreWritesAllSiblings(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.expiryView()
+	b.clockView(core.ClockRight)
 	var saved version.Siblings
 	for i := range 3 {
 		a := core.NotMinted()

@@ -27,7 +27,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 
 func (b *bench) forwardOf() core.Forward {
 	return core.Forward{
-		Start: 1, BeginBy: b.now.Mono + 300*ms, Limit: b.now.Wall + forwardLimit, Timeout: time.Second,
+		Start: 1, BeginBy: b.now.Mono + 300*ms, Timeout: time.Second,
 		Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
 	}
 }
@@ -244,9 +244,7 @@ func TestForwardIsRefusedAndThenNeverExecuted(t *testing.T) {
 		{"late", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono - 1 }, false, core.RefusedLate},
 		{"too late to be remembered", func(b *bench, _ *core.Forward) { b.now.Mono += time.Second + rememberFor }, false, core.RefusedExpired},
 		{"far in the future", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono + time.Hour }, false, core.RefusedExpired},
-		{"without a limit", func(_ *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, 0 }, false, core.RefusedExpired},
-		{"older release, past its limit", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall-1 }, false, core.RefusedExpired},
-		{"older release, far in the future", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall+time.Hour }, false, core.RefusedExpired},
+		{"without a limit", func(_ *bench, m *core.Forward) { m.BeginBy = 0 }, false, core.RefusedExpired},
 		{"stale", func(*bench, *core.Forward) {}, true, core.RefusedStale},
 		{"not owned", func(b *bench, m *core.Forward) { m.Key = newKey(b.key(false)) }, false, core.RefusedNotOwner},
 	} {
@@ -395,7 +393,9 @@ func (b *bench) refusedByAll(r core.Request, why core.Refusal) (owner id.Node, c
 	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	first := b.take(owners[0])
-	refuse := func() { b.answer(first, &core.Refused{Why: core.RefusedStale}) }
+	refuse := func() {
+		b.answer(first, &core.Refused{Why: core.RefusedStale, Attempt: first.Msg.(*core.Forward).Attempt})
+	}
 	refuse()
 	for _, n := range owners[1:] {
 		b.answer(b.take(n), &core.Refused{Why: why})
@@ -419,23 +419,13 @@ func TestCopyOfARefusalLeavesTheOutcomeUnknown(t *testing.T) {
 	}
 }
 
-// An attempt that was not sent changes nothing: the outcome depends on the attempt before it.
+// The first attempt is refused, and the second one is not sent.
 func TestUnsentForwardWasNotExecuted(t *testing.T) {
-	for _, c := range []struct {
-		copied bool // a copy of the refusal arrives, and the second attempt may have been executed
-		want   core.Outcome
-	}{{false, core.NotWritten}, {true, core.Unknown}} {
-		b := newBench(t, "f", 6)
-		owner, copied := b.refusedByAll(b.put(false), core.RefusedInvalid)
-		if c.copied {
-			b.take(owner)
-			copied()
-			b.pass(staleRetry)
-		}
-		b.refuse(b.take(owner))
-		if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != c.want {
-			t.Errorf("copied refusal: %t: %+v; want %v", c.copied, got, c.want)
-		}
+	b := newBench(t, "f", 6)
+	owner, _ := b.refusedByAll(b.put(false), core.RefusedInvalid)
+	b.refuse(b.take(owner))
+	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
+		t.Errorf("%+v", got)
 	}
 }
 
@@ -488,12 +478,12 @@ func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
 	}
 }
 
-// A forward from an older release whose clock is far ahead is refused, and not remembered until its limit.
+// A forward whose limit is far ahead is refused, and not remembered until its limit.
 // Otherwise no later forward could be forgotten before it.
-func TestForwardsOfAClockThatIsAheadAreForgotten(t *testing.T) {
+func TestForwardWithADistantLimitIsNotRemembered(t *testing.T) {
 	b := newBench(t, "a", 3)
 	m := b.forwardOf()
-	m.BeginBy, m.Limit = 0, b.now.Wall+24*time.Hour
+	m.BeginBy = b.now.Mono + 24*time.Hour
 	b.forward(m, 1)
 	if got := b.take("e").Msg.(*core.Refused).Why; got != core.RefusedExpired {
 		t.Fatalf("refused as %v", got)
@@ -509,23 +499,15 @@ func TestForwardsOfAClockThatIsAheadAreForgotten(t *testing.T) {
 	}
 }
 
-// Wall clocks do not limit forwards. Those of older releases have no other limit.
-func TestForwardsAndWallClocks(t *testing.T) {
-	for _, c := range []struct {
-		older    bool
-		ahead    time.Duration // the receiver's wall clock
-		executed uint64
-	}{{false, time.Hour, 1}, {false, -time.Hour, 1}, {true, 0, 1}, {true, time.Hour, 0}} {
+func TestWallClocksDoNotLimitForwards(t *testing.T) {
+	for _, ahead := range []time.Duration{time.Hour, -time.Hour} {
 		b := newBench(t, "a", 3)
 		m := b.forwardOf()
-		if c.older {
-			m.BeginBy = 0
-		}
-		b.now.Wall += c.ahead
+		b.now.Wall += ahead
 		b.forward(m, 1)
 		b.forward(m, 1)
-		if got := b.counters().Executed; got != c.executed {
-			t.Errorf("%+v: executed %d times", c, got)
+		if got := b.counters().Executed; got != 1 {
+			t.Errorf("with a wall clock that is %v ahead, the write is executed %d times", ahead, got)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
 			b.answer(b.take("c"), &core.ReadReply{}) // B may have executed the write, so this node asks for it
 		},
 		"no room": func(b *bench, e core.Envelope) { b.refuseFull(e) },
-		"the first release, which refuses it": func(b *bench, e core.Envelope) {
+		"a clock that is too long": func(b *bench, e core.Envelope) {
 			b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeClockTooLong, Outcome: core.NotWritten}})
 		},
 	} {

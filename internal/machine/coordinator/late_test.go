@@ -73,7 +73,7 @@ func (b *bench) tellClock(trip time.Duration) (core.Envelope, *core.Forward) {
 	b.t.Helper()
 	e := b.take(b.sent[0].To)
 	m := e.Msg.(*core.Forward)
-	if m.BeginBy != 0 || m.Limit != 0 || len(m.Value) > 0 {
+	if m.BeginBy != 0 || len(m.Value) > 0 {
 		b.t.Fatalf("the first forward could be executed: %+v", m)
 	}
 	b.pass(trip / 2)
@@ -131,20 +131,9 @@ func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
 	b.tellClock(0)
 }
 
-func TestOlderReleaseGetsTheLimitOnTheWallClock(t *testing.T) {
-	b := forwardsWithClocks(t)
-	b.submit(b.put(false))
-	e := b.take(b.sent[0].To)
-	b.answer(e, &core.Refused{Why: core.RefusedExpired})
-	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy != 0 || m.Limit != b.now.Wall+forwardLimit || string(m.Value) != "v" {
-		t.Errorf("%+v", m)
-	}
-}
-
 // An owner that has refused an increment as late has not executed it, so it gets it again, with more time.
 func TestLateForwardIsSentAgain(t *testing.T) {
 	b := newBench(t, "f", 6)
-	b.Coordinator.view.Agreed = core.FormatNewest
 	r := b.put(false)
 	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(1)
 	b.submit(r)

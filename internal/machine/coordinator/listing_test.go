@@ -17,15 +17,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// newListBench returns the coordinator of node a, in a cluster whose members all know lists.
-func newListBench(t *testing.T, nodes int) *bench {
-	b := newBench(t, "a", nodes)
-	b.agree()
-	return b
-}
-
-func (b *bench) agree() { b.agreeOn(core.FormatExpiry) }
-
 // list lists the partition of a key.
 func (b *bench) list(p ring.Partition, after core.Key, o core.Options, l core.ListOptions) {
 	b.t.Helper()
@@ -94,7 +85,7 @@ func (b *bench) wantPage(done bool, through core.Key, want ...core.Key) core.Res
 
 // A page has the keys that only one of the answers has, and covers only what both cover.
 func TestListMergesWhatBothAnswersCover(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 7)
 	b.hold(k[0], k[2], k[3], k[5])
 	b.list(p, core.Key{}, core.Options{}, core.ListOptions{Limit: core.Limit{Keys: 3}}) // this node covers k[3]
@@ -121,7 +112,7 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 
 // A write that only a fallback has is in the list, as a get would find it.
 func TestListShowsHintsForADeadOwner(t *testing.T) {
-	b := newListBench(t, 6)
+	b := newBench(t, "a", 6)
 	like := b.key(true)
 	owners, fallbacks := b.preference(like)
 	b.believe(core.Dead, owners...)
@@ -142,7 +133,7 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 func TestListNeedsFilledOwners(t *testing.T) {
 	for _, quorum := range []core.Quorum{core.QuorumStrict, core.QuorumSloppy} {
 		for _, answers := range []bool{true, false} {
-			b := newListBench(t, 3)
+			b := newBench(t, "a", 3)
 			p, k := b.keysOf(b.key(true), 2)
 			b.hold(k[0])
 			b.list(p, core.Key{}, core.Options{Quorum: quorum}, core.ListOptions{})
@@ -166,7 +157,7 @@ func TestListNeedsFilledOwners(t *testing.T) {
 
 // A node that is no owner shows its own hints if it is the next fallback.
 func TestListShowsOwnHints(t *testing.T) {
-	b := newListBench(t, 4)
+	b := newBench(t, "a", 4)
 	like := b.key(false)
 	owners, _ := b.preference(like)
 	p, k := b.keysOf(like, 3)
@@ -183,7 +174,7 @@ func TestListShowsOwnHints(t *testing.T) {
 
 // An owner with an equal hash tree need not send its keys, unless this node's replicas change meanwhile.
 func TestListOfEqualOwners(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 4)
 	b.replica.SetView(b.Coordinator.view)
 	b.hold(k[:3]...)
@@ -225,7 +216,7 @@ func TestListOfEqualOwners(t *testing.T) {
 }
 
 func TestListWithoutAQuorumFails(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 1)
 	b.hold(k...)
 	b.list(p, core.Key{}, core.Options{Quorum: core.QuorumStrict}, core.ListOptions{})
@@ -250,7 +241,7 @@ func TestListWithoutAQuorumFails(t *testing.T) {
 
 // An answer that is not about the partition, or does not go on, does not count.
 func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 3)
 	_, other := b.keysOf(b.key(true), 1)
 	for i := 0; b.Coordinator.view.ReadLayout().At(other[0].Position()) == p; i++ {
@@ -274,7 +265,7 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 
 // A page begins again when the owners may have changed.
 func TestListStartsOverWithANewLayout(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 2)
 	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
 	before := b.take(b.sent[0].To)
@@ -300,12 +291,8 @@ func TestListStartsOverWithANewLayout(t *testing.T) {
 	b.wantPage(true, core.Key{}, k[1])
 }
 
-func TestListNeedsMembersThatKnowIt(t *testing.T) {
+func TestListNeedsALayout(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.list(0, core.Key{}, core.Options{}, core.ListOptions{})
-	if r := b.result(); r.Code != core.CodeUnsupported {
-		t.Errorf("%+v", r)
-	}
 	b.Coordinator.view = &core.View{Self: "a"}
 	b.SubmitBulk(&core.Request{Op: core.OpList}, &b.out)
 	b.collect()
@@ -316,7 +303,7 @@ func TestListNeedsMembersThatKnowIt(t *testing.T) {
 
 // Lists wait for a background slot, and for their rate, and no longer than their deadline.
 func TestListWaitsForASlot(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	pool := &admission.SlotPool{}
 	pool.Limit(b.now.Mono, 1, 1<<20)
 	b.bulk = bulk{pool: pool}
@@ -364,7 +351,7 @@ type peerReplica struct {
 
 // A list in pages of random sizes has each key exactly once, if each was written to two of three owners.
 func TestListsHaveEachKeyOnce(t *testing.T) {
-	b := newListBench(t, 3)
+	b := newBench(t, "a", 3)
 	p, keys := b.keysOf(b.key(true), 200)
 	peers := map[id.Node]peerReplica{}
 	for _, n := range []id.Node{"b", "c"} {

@@ -204,7 +204,7 @@ func TestForwardsDoNotWait(t *testing.T) {
 	b.Forward(b.now, &core.Envelope{
 		From: "b", To: "a", Cluster: 1, Req: 9, Deadline: b.now.Mono + time.Second, Stamp: b.Coordinator.view.Stamp(),
 		Msg: &core.Forward{
-			Start: 1, Limit: b.now.Wall + time.Second, Timeout: time.Second, Attempt: 1, Op: core.OpPut,
+			Start: 1, BeginBy: b.now.Mono + time.Second, Timeout: time.Second, Attempt: 1, Op: core.OpPut,
 			Key: newKey("key-3"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{3}},
 		},
 	}, false, &b.out)

@@ -75,7 +75,6 @@ func TestReadEndsWithOwnHints(t *testing.T) {
 // TestReadOfALargeValueNeedsOneCopy checks that the other owner need not send the value, and counts only with the right digest.
 func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.setView(&core.View{Self: "a", Cluster: 1, Layouts: b.Coordinator.view.Layouts, Format: core.FormatNewest})
 	key, actor := b.key(true), version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: make([]byte, digestBytes)})
 	b.replica.Apply(newKey(key), set, &b.out)
@@ -98,9 +97,6 @@ func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 func TestAnswerWithoutASetCountsAfterOwnHints(t *testing.T) {
 	b := newBench(t, "a", 4)
 	b.configure(func(c *Config) { c.DigestBytes = 1 })
-	view := *b.Coordinator.view
-	view.Format = core.FormatNewest
-	b.setView(&view)
 	key, actor := b.key(false), version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	owners, _ := b.preference(key)
 	hinted, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: []byte("v")})

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // newDatacentreBench returns the node a of a cluster with two datacentres: this one has a, b and c, and us has x, y and z. The
@@ -23,7 +22,7 @@ func newDatacentreBench(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	v := &core.View{
-		Self: "a", Cluster: 1, Agreed: coretest.Format(), Layouts: core.LayoutState{Live: []*ring.Layout{own}, Phase: core.PhaseDone},
+		Self: "a", Cluster: 1, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: []*ring.Layout{own}, Phase: core.PhaseDone},
 		OtherDatacentres: []core.Datacentre{core.NewDatacentre("us", core.LayoutState{Live: []*ring.Layout{own, next}, Phase: core.PhaseCopy})},
 	}
 	for _, n := range []id.Node{"b", "c", "x", "y", "z"} {

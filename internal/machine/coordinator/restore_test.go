@@ -15,7 +15,7 @@ func restoreSlice(t *testing.T, owned bool, edit func(*core.View)) (*bench, []co
 	b := newBench(t, "a", 5)
 	b.clockView(core.ClockRight)
 	v := *b.Coordinator.view
-	if v.Agreed = core.FormatSlices; edit != nil {
+	if edit != nil {
 		v.Peers = slices.Clone(v.Peers)
 		edit(&v)
 	}
@@ -84,7 +84,6 @@ func TestKeysOfAFailedSliceAreNotMintedAgain(t *testing.T) {
 
 func TestSliceIsRefusedBeforeItIsSent(t *testing.T) {
 	for name, edit := range map[string]func(*core.View){
-		"an older release":   func(v *core.View) { v.Agreed, v.Format = core.FormatCells, core.FormatCells },
 		"a layout change":    func(v *core.View) { v.Layouts.Live = append(v.Layouts.Live[:1:1], v.Layouts.Live[0]) },
 		"another datacentre": func(v *core.View) { v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", v.Layouts)} },
 		"suspected owners": func(v *core.View) {

@@ -85,7 +85,7 @@ func (s *scenario) reply(question core.Envelope, m core.Message) {
 }
 
 // answerTo has a node do what it is asked, and returns its answer.
-func (s *scenario) answerTo(question core.Envelope, oldRelease bool) core.Message {
+func (s *scenario) answerTo(question core.Envelope) core.Message {
 	place := string(question.To)
 	switch m := question.Msg.(type) {
 	case *core.Apply:
@@ -105,10 +105,7 @@ func (s *scenario) answerTo(question core.Envelope, oldRelease bool) core.Messag
 		reply := &core.ReadReply{Set: s.stored(place)}
 		dot, minted := s.dots[m.Write]
 		if _, stands := reply.Set.Find(m.Write); minted && !stands && reply.Set.Clock.Covers(dot) {
-			reply.Replaced = &version.Clock{}
-			if !oldRelease {
-				*reply.Replaced = version.DotClock(dot)
-			}
+			reply.Replaced = new(version.DotClock(dot))
 		}
 		return reply
 	}

@@ -26,7 +26,7 @@ import (
 //	setnx [OPTION...]                a client puts a value if the key is missing
 //	script [read=N] [waited=DURATION]   a script adds 1, after it has read this number or a missing key
 //	durable                          a's own batch is on its disk
-//	answer NODE... [release=old]     each node executes and answers its open questions; an old release names no replaced dots
+//	answer NODE...                   each node executes and answers its open questions
 //	refuse NODE stale|full|overloaded|stopping   the node refuses its open questions
 //	unsent NODE                      they could not be sent
 //	duplicate NODE                   the network delivers the node's latest answer or forward again
@@ -165,7 +165,7 @@ func (s *scenario) play(d *datadriven.TestData) string {
 	case "durable":
 		s.commit()
 	case "answer":
-		return s.respond(nodesOf(d), func(e core.Envelope) { s.reply(e, s.answerTo(e, d.HasArg("release"))) })
+		return s.respond(nodesOf(d), func(e core.Envelope) { s.reply(e, s.answerTo(e)) })
 	case "refuse":
 		reasons := map[string]core.Refusal{
 			"stale": core.RefusedStale, "full": core.RefusedStorageFull, "overloaded": core.RefusedOverloaded, "stopping": refusedStopping,
@@ -235,7 +235,7 @@ func (s *scenario) plan(members []ring.Member) *ring.Layout {
 	return next
 }
 
-// setLayouts installs a view with these live layouts, in which all members run the newest release.
+// setLayouts installs a view with these live layouts.
 func (s *scenario) setLayouts(phase core.Phase, live ...*ring.Layout) {
 	s.setView(&core.View{Self: "a", Cluster: 1, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: live, Phase: phase}})
 }

@@ -223,7 +223,6 @@ func TestSearchStartsOverWithANewLayout(t *testing.T) {
 // A change is not written while the only node with what its client has seen is down.
 func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 	b := newBench(t, "a", 4)
-	b.typesView(b.Coordinator.view.ReadLayout())
 	r := b.increment()
 	_, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, fallbacks[0])
@@ -242,7 +241,6 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 func TestChangeThatIsLateAfterASearchIsStale(t *testing.T) {
 	for _, returns := range []bool{false, true} {
 		b := newBench(t, "a", 4)
-		b.typesView(b.Coordinator.view.ReadLayout())
 		r := b.increment()
 		_, fallbacks := b.preference(r.Key.Name())
 		b.believe(core.Dead, fallbacks[0])
@@ -268,7 +266,6 @@ func TestChangeThatIsLateAfterASearchIsStale(t *testing.T) {
 func searchForForward(t *testing.T, beginWithin time.Duration) core.Message {
 	t.Helper()
 	b := newBench(t, "a", 4)
-	b.typesView(b.Coordinator.view.ReadLayout())
 	r, m := b.increment(), b.forwardOf()
 	_, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, fallbacks[0])

@@ -20,7 +20,6 @@ func (b *bench) update(owned bool, typ types.Type, c types.Change) core.Request 
 // as a value.
 func TestUpdateCountsWhatAQuorumHas(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.typesView(b.Coordinator.view.ReadLayout())
 	add := types.Change{Action: types.Add, Number: 5}
 	u := types.Update{Type: types.Value, Changes: []types.Change{add}}
 	other := types.Stamp{Actor: version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: 1}
@@ -63,7 +62,6 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 		{types.Set, types.Change{Action: types.Put, Field: []byte("x")}, true},
 	} {
 		b := newBench(t, "f", 6)
-		b.typesView(b.Coordinator.view.ReadLayout())
 		b.submit(b.update(false, c.typ, c.add))
 		first := b.take(b.sent[0].To)
 		b.pass(300 * ms)
@@ -77,7 +75,6 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 		}
 	}
 	b := newBench(t, "f", 6)
-	b.typesView(b.Coordinator.view.ReadLayout())
 	b.submit(b.update(false, types.Value, types.Change{Action: types.Add, Number: 1}))
 	b.refuse(b.take(b.sent[0].To)) // it was not sent
 	if len(b.sent) != 1 {

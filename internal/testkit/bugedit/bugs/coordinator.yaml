@@ -351,8 +351,8 @@
   search: {seeds: 60, checkers: [durable], first: [29]}
   edits:
     - in: machine/coordinator.request.replicationOf
-      condition: r.c.view.Agreed < core.FormatDifferences
-      code: r.c.view.Agreed < core.FormatDifferences || isLarge
+      after: difference :=
+      code: 'if isLarge && !r.standsIn { return replication{set: difference} }'
 
 - name: skip-repeated
   mistake: A repeated write with IfExists is skipped, although its first execution may have deleted the key.
