@@ -77,7 +77,7 @@ func TestPushesWaitForTheBreaker(t *testing.T) {
 }
 
 // TestPullsSkipOpenBreakers checks that a new owner pulls only from nodes whose breakers are
-// closed.
+// closed. It copies their keys meanwhile, but needs the hints of each member that is alive.
 func TestPullsSkipOpenBreakers(t *testing.T) {
 	old, next := layouts(t)
 	b := newBench(t, "d")
@@ -88,17 +88,32 @@ func TestPullsSkipOpenBreakers(t *testing.T) {
 	v.Peers[0].Circuit.State = core.CircuitOpen
 	b.SetView(b.now, v, &b.out)
 	b.collect()
+	read := map[id.Node]bool{}
 	for range 10 {
 		b.answerAll(func(e core.Envelope) core.Message {
 			if e.To == "a" {
 				t.Error("a is called while its breaker is open")
 			}
-			return &core.PullReply{Done: true}
+			if !e.Msg.(*core.Pull).Hints {
+				read[e.To] = true
+			}
+			return emptyChunk(e)
 		})
 		b.tick(retryPause)
 	}
+	if r := b.last(); len(read) != 2 || r.Synced == next.Name() {
+		t.Errorf("the owners %v are read, and the report is %+v; want two owners, and no complete copy", read, r)
+	}
+	closed := *v
+	closed.Peers = slices.Clone(v.Peers)
+	closed.Peers[0].Circuit = v.Peers[1].Circuit
+	b.SetView(b.now, &closed, &b.out)
+	for range 10 {
+		b.tick(retryPause)
+		b.answerAll(emptyChunk)
+	}
 	if r := b.last(); r.Synced != next.Name() {
-		t.Errorf("%+v; want synced after pulls from two old owners", r)
+		t.Errorf("%+v; want synced after the breaker has closed", r)
 	}
 }
 

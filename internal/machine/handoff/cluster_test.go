@@ -49,7 +49,7 @@ func (c *cluster) view(phase core.Phase, leaving id.Node, live ...*ring.Layout) 
 	for _, n := range c.names {
 		v := &core.View{
 			Self: n, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: phase},
-			Format: core.FormatNewest, Leaving: n == leaving,
+			Agreed: core.FormatNewest, Leaving: n == leaving,
 		}
 		for _, peer := range c.names {
 			p := core.Peer{ID: peer, Addr: string(peer), Start: 1, Status: core.Alive}

@@ -172,12 +172,18 @@ func TestKnownKeysAreDurable(t *testing.T) {
 	old, next := layouts(t)
 	b := newBench(t, "d")
 	p := gained(t, next)
-	key := newKey(keysIn(old, p, 1)[0])
-	b.replica.Apply(key, setOf("a", "v"), &b.out)
-	b.SetView(b.now, &core.View{Self: "d", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy}}, &b.out)
-	early := slices.ContainsFunc(b.out.Sends, func(e core.Envelope) bool { return e.Partition == p })
-	if early || len(b.out.SendsHeld) != 1 || len(b.out.SendsHeld[0].Msg.(*core.Pull).Known) != 1 {
-		t.Errorf("sent at once: %v; after the batch: %+v", early, b.out.SendsHeld)
+	b.view(core.PhaseCopy, old, next)
+	b.answerChunks(func(e core.Envelope) core.Message {
+		if e.Partition == p {
+			return &core.Refused{Why: core.RefusedBehind} // so that the next Tick asks for the first chunk again
+		}
+		return emptyChunk(e)
+	})
+	b.replica.Apply(newKey(keysIn(old, p, 1)[0]), setOf("a", "v"), &b.out)
+	b.now.Mono += retryPause
+	b.Tick(b.now, &b.out)
+	if len(b.out.Sends) > 0 || len(b.out.SendsHeld) != 1 || len(b.out.SendsHeld[0].Msg.(*core.Pull).Known) != 1 {
+		t.Errorf("sent at once: %+v; after the batch: %+v", b.out.Sends, b.out.SendsHeld)
 	}
 }
 

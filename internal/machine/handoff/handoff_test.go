@@ -103,6 +103,16 @@ func (b *bench) answerAll(f func(e core.Envelope) core.Message) {
 	}
 }
 
+// answerChunks is answerAll for peers without hints. f answers only the other requests.
+func (b *bench) answerChunks(f func(e core.Envelope) core.Message) {
+	b.answerAll(func(e core.Envelope) core.Message {
+		if m, ok := e.Msg.(*core.Pull); ok && m.Hints {
+			return emptyChunk(e)
+		}
+		return f(e)
+	})
+}
+
 // Deliver delivers a message that has just been sent.
 func (b *bench) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	fresh := *e
@@ -116,8 +126,13 @@ func (b *bench) reply(e core.Envelope, m core.Message) {
 	b.collect()
 }
 
-// applied acknowledges a set.
-func applied(core.Envelope) core.Message { return &core.Applied{} }
+// applied answers like an owner that lists no keys, and acknowledges each set.
+func applied(e core.Envelope) core.Message {
+	if _, lists := e.Msg.(*core.BucketAsk); lists {
+		return &core.BucketReply{}
+	}
+	return &core.Applied{}
+}
 
 // emptyChunk answers a pull from a partition without keys.
 func emptyChunk(core.Envelope) core.Message { return &core.PullReply{Done: true} }
@@ -188,7 +203,7 @@ func readGapPull(t *testing.T) string {
 	key := keysIn(old, p, 1)[0]
 	sources := map[ring.Partition][]id.Node{}
 	first := id.Node("")
-	b.answerAll(func(e core.Envelope) core.Message {
+	b.answerChunks(func(e core.Envelope) core.Message {
 		if !slices.Contains(sources[e.Partition], e.To) {
 			sources[e.Partition] = append(sources[e.Partition], e.To)
 		}
@@ -222,13 +237,13 @@ func TestPullRefusesKeysOfOtherPartitions(t *testing.T) {
 	b.view(core.PhaseCopy, old, next)
 	p, owners := gained(t, next), old.Owners(gained(t, next))
 	foreign := keysIn(old, (p+1)%8, 1)[0]
-	b.answerAll(func(e core.Envelope) core.Message {
+	b.answerChunks(func(e core.Envelope) core.Message {
 		if e.Partition != p || !slices.Contains(owners, e.To) {
 			return nil
 		}
 		return &core.PullReply{Items: []core.Item{{Key: newKey(foreign), Set: setOf("a", "v")}}, Done: true}
 	})
-	if n := b.store.Len(); n != 0 {
+	if n := b.countKeys(); n != 0 {
 		t.Errorf("%d keys of another partition were stored", n)
 	}
 	if r := b.last(); r.PullsLeft != r.Pulls {
@@ -253,7 +268,7 @@ func TestRefusedLateChunkEndsNoPull(t *testing.T) {
 		return emptyChunk(e)
 	}
 	for range 3 {
-		b.answerAll(answerSecondSource)
+		b.answerChunks(answerSecondSource)
 		if len(asked) < 3 {
 			b.tick(chunkTimeout)
 		}
@@ -314,13 +329,13 @@ func chunkFrom(keys [][]byte, after []byte) *core.PullReply {
 	reply := &core.PullReply{Done: to == len(sorted)}
 	for _, k := range sorted[from:to] {
 		reply.Items = append(reply.Items, core.Item{Key: newKey(k), Set: setOf("a", "v")})
+		reply.Through = newKey(k)
 	}
 	return reply
 }
 
 // TestPullsTakeWholePartitions checks that each source's partition is pulled to its end in
-// several chunks, that a late chunk counts, and that no chunk is requested twice. The sources are
-// of an older release, which sends all keys.
+// several chunks, that a late chunk counts, and that no chunk is requested twice.
 func TestPullsTakeWholePartitions(t *testing.T) {
 	old, next := layouts(t)
 	b := newBench(t, "d")
@@ -342,7 +357,7 @@ func TestPullsTakeWholePartitions(t *testing.T) {
 		}
 		return reply
 	}
-	b.answerAll(answer)
+	b.answerChunks(answer)
 	if late == nil || b.countKeys() != 2 || len(b.puller.pulls) != 1 {
 		t.Fatalf("%d keys after the first chunk, %d pulls", b.countKeys(), len(b.puller.pulls))
 	}
@@ -358,7 +373,7 @@ func TestPullsTakeWholePartitions(t *testing.T) {
 	if len(b.sent) != 1 || b.sent[0].To != late.From {
 		t.Fatalf("after the late chunk these messages are sent: %v", b.sent)
 	}
-	b.answerAll(answer)
+	b.answerChunks(answer)
 	if r := b.last(); r.Synced != next.Name() || b.countKeys() != len(keys) || len(asked) != 2 {
 		t.Errorf("%d of %d keys from %d sources: %+v", b.countKeys(), len(keys), len(asked), r)
 	}
@@ -482,7 +497,7 @@ func TestUnownedKeysArePushedUntilAcknowledged(t *testing.T) {
 		if silent && e.To == "c" {
 			return nil
 		}
-		return &core.Applied{}
+		return applied(e)
 	})
 	if b.store.Len() != len(keys) {
 		t.Fatalf("%d of %d keys remain although c has none of them", b.store.Len(), len(keys))

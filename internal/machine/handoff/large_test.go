@@ -37,10 +37,12 @@ func (l *slowLink) advance(d time.Duration) {
 	const step = 20 * time.Millisecond
 	for end := l.now.Mono + d; l.now.Mono < end; l.tick(step) {
 		for _, e := range l.sent {
-			m := e.Msg.(*core.Apply)
-			size := m.Set.Size()
+			size := 0
+			if m, ok := e.Msg.(*core.Apply); ok {
+				size = m.Set.Size()
+			}
 			l.bytes += size
-			a := ack{l.now.Mono + step, size > id.LargeBytes, core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true, Msg: &core.Applied{}}}
+			a := ack{l.now.Mono + step, size > id.LargeBytes, core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true, Msg: applied(e)}}
 			if a.large {
 				l.free = max(l.free, l.now.Mono) + time.Duration(size)*time.Second/time.Duration(l.rate)
 				a.at = l.free

@@ -296,7 +296,7 @@ func (q *puller) answered(now core.Now, e *core.Envelope, out *core.Out) {
 		if p.slice != nil && (p.state == storing || !p.hasSliceOf(&p.sources[i])) {
 			return // a slice has one source; this one is asked again if it is needed
 		}
-		if !m.Done && p.received(&p.sources[i]).Compare(lastCovered(m)) >= 0 {
+		if !m.Done && p.received(&p.sources[i]).Compare(m.Through) >= 0 {
 			return // a duplicate of an earlier chunk
 		}
 		if current {
@@ -313,15 +313,6 @@ func (q *puller) answered(now core.Now, e *core.Envelope, out *core.Out) {
 			p.tryNextSource(now)
 		}
 	}
-}
-
-// lastCovered returns the last key up to which an answer has everything that this node lacked.
-// Sources of older releases send all their keys, and do not name it.
-func lastCovered(m *core.PullReply) core.Key {
-	if m.Through.IsZero() && len(m.Items) > 0 {
-		return m.Items[len(m.Items)-1].Key
-	}
-	return m.Through
 }
 
 // chunkCost returns what a chunk costs each of the two nodes.

@@ -37,7 +37,7 @@ func TestRefillScenarios(t *testing.T) { coretest.RunScenarios(t, refillScenario
 // withNewDisks makes the next views say that some nodes have disks which have joined and are not filled.
 func (c *cluster) withNewDisks(nodes ...id.Node) {
 	c.edit = func(v *core.View) {
-		v.Agreed, v.Joined = core.FormatNewest, slices.Contains(nodes, v.Self)
+		v.Joined = slices.Contains(nodes, v.Self)
 		for i := range v.Peers {
 			v.Peers[i].Filling = slices.Contains(nodes, v.Peers[i].ID)
 		}
@@ -274,18 +274,6 @@ func TestEqualSourceIsNotRead(t *testing.T) {
 	c.run()
 	if a := c.nodes["a"]; !a.replica.IsFilled(0) || a.countKeys() != len(keys) || c.bytes["b"]+c.bytes["c"] > 8*chunkKeys {
 		t.Errorf("a has %d of %d keys, and has sent %d bytes of hashes", a.countKeys(), len(keys), c.bytes["b"]+c.bytes["c"])
-	}
-}
-
-// TestOlderDisksGetNoRecords checks that a disk of an older release stays one that this release knows, until the members
-// have agreed on the format.
-func TestOlderDisksGetNoRecords(t *testing.T) {
-	old, next := layouts(t)
-	b := newBench(t, "d")
-	b.view(core.PhaseCopy, old, next)
-	b.answerAll(emptyChunk)
-	if b.last().Synced != next.Name() || b.store.Len() != 0 {
-		t.Errorf("%d records are stored: %+v", b.store.Len(), b.last())
 	}
 }
 

@@ -51,8 +51,8 @@ func (p *pull) addToSlice(m *core.PullReply, deadline time.Duration) {
 			s.bytes += c.Key.Len() + len(c.Record) + copyBytes
 		}
 	}
-	if end := lastCovered(m); s.through.Compare(end) < 0 {
-		s.through = end
+	if s.through.Compare(m.Through) < 0 {
+		s.through = m.Through
 	}
 	s.done, s.expires = m.Done, min(s.expires, deadline)
 }

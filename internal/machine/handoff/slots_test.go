@@ -176,7 +176,7 @@ func TestPushPausesForItsOwners(t *testing.T) {
 	}
 }
 
-// Hints go at the rate that their owner names. An owner of an older release names none, and gets a fixed one.
+// Hints go at the rate that their owner names. An owner that names none gets a fixed one.
 func TestRateOfHints(t *testing.T) {
 	const windows, windowCost = 5, hintWindow * admission.MessageCost
 	for _, c := range []struct {
@@ -186,7 +186,7 @@ func TestRateOfHints(t *testing.T) {
 	}{
 		{"idle", 100 * windowCost, 0, 1},
 		{"busy", windowCost / 4, 3, 6},
-		{"older", 0, 1, 2},
+		{"unmeasured", 0, 1, 2},
 	} {
 		f := newFallback(t)
 		f.setStatus("b", core.Dead)

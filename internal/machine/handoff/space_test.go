@@ -46,14 +46,14 @@ func TestPullContinuesWithSpace(t *testing.T) {
 		return reply
 	}
 	b.replica.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 1})
-	b.answerAll(chunk)
+	b.answerChunks(chunk)
 	if r := b.last(); r.PullsLeft == 0 || b.countKeys() != 0 {
 		t.Errorf("a full node has stored %d keys: %+v", b.countKeys(), r)
 	}
 	b.replica.SetSpace(&core.Space{Allowance: core.UnlimitedSpace, Measurement: 2})
 	for range 8 {
 		b.tick(spacePause)
-		b.answerAll(chunk)
+		b.answerChunks(chunk)
 	}
 	if r := b.last(); r.PullsLeft != 0 || b.countKeys() != 1 {
 		t.Errorf("with space again it has %d keys: %+v", b.countKeys(), r)

@@ -192,7 +192,7 @@ type (
 	PullReply struct {
 		Items []Item
 		Done  bool // the partition has no more keys
-		// Through is the last key that the reply covers, if the request had Known.
+		// Through is the last key that the reply covers. It need not be among the items.
 		Through  Key
 		Unfilled bool // as in ReadReply
 		// Kept says that the sender keeps discarded records of the partition, which may have further versions.
