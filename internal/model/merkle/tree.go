@@ -63,11 +63,6 @@ func Offset(position uint64, partitionBits uint8) uint32 {
 	return uint32(position << partitionBits >> 32)
 }
 
-// LeafAt returns the leaf of a ring position.
-func LeafAt(position uint64, partitionBits uint8) int {
-	return int(Offset(position, partitionBits) >> leafShift)
-}
-
 // Change is what a write of one key does to a tree.
 type Change struct {
 	Offset uint32

@@ -33,7 +33,12 @@ func (m model) node(l Level, i int) (sum Hash) {
 	return sum
 }
 
-func leafOf(key string) int { return LeafAt(xxhash.Sum64String(key), 0) }
+// leafAt returns the leaf of a ring position.
+func leafAt(position uint64, partitionBits uint8) int {
+	return int(Offset(position, partitionBits) >> leafShift)
+}
+
+func leafOf(key string) int { return leafAt(xxhash.Sum64String(key), 0) }
 
 func offsetOf(key string) uint32 { return Offset(xxhash.Sum64String(key), 0) }
 
@@ -178,12 +183,12 @@ func TestLeafRanges(t *testing.T) {
 		position := rapid.Uint64().Draw(t, "position")
 		size := ^uint64(0) >> partitionBits
 		first := position &^ size
-		leaf := LeafAt(position, partitionBits)
+		leaf := leafAt(position, partitionBits)
 		from, to := LeafSpan(uint32(leaf)).Positions(first, first+size)
 		if position < from || position > to {
 			t.Fatalf("position %x belongs to leaf %d, whose range is %x to %x", position, leaf, from, to)
 		}
-		if LeafAt(from, partitionBits) != leaf || LeafAt(to, partitionBits) != leaf {
+		if leafAt(from, partitionBits) != leaf || leafAt(to, partitionBits) != leaf {
 			t.Fatalf("the first or last position of leaf %d belongs to another leaf", leaf)
 		}
 		if leaf == 0 && from != first || leaf == Leaves-1 && to != first+size {
