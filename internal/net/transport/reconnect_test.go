@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -62,6 +63,40 @@ func TestBrokenConnectionIsDialledOnceMore(t *testing.T) {
 				if dials.Load() != 2 || reports.Load() != wantReports {
 					t.Errorf("%v: %d dials and %d reports after %v", dialErr, dials.Load(), reports.Load(), pause)
 				}
+			}
+		})
+	}
+}
+
+// A release before 0.9 could misread a message. Release 0.1 sends no format, and counts as format 1.
+func TestOlderReleaseGetsNoMessages(t *testing.T) {
+	for hello, want := range map[core.Format][]core.Format{0: {1}, core.FormatOldest - 1: {core.FormatOldest - 1}, core.FormatOldest: nil} {
+		bubble.Test(t, func(t *testing.T) {
+			var reported []core.Format
+			w := &testTable{format: hello}
+			o := w.options()
+			o.OlderRelease = func(addr string, format core.Format) {
+				if addr == "a:1" {
+					reported = append(reported, format)
+				}
+			}
+			transport, err := New(o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer transport.Close()
+			transport.Send("a:1", envelope(1, 1, time.Hour))
+			synctest.Wait()
+			if !slices.Equal(reported, want) {
+				t.Errorf("format %d: the formats %v are reported; want %v", hello, reported, want)
+			}
+			if want == nil {
+				w.requireCounts(t, 1, 0)
+				return
+			}
+			w.requireCounts(t, 0, 1)
+			if w.dropped != w.made {
+				t.Errorf("format %d: %d of %d links are closed", hello, w.dropped, w.made)
 			}
 		})
 	}

@@ -154,21 +154,6 @@ func TestExpiredMessagesAreCancelled(t *testing.T) {
 	})
 }
 
-// A node that does not understand parts gets whole messages. Those that are too large for
-// it fail.
-func TestNodesWithoutParts(t *testing.T) {
-	inBubble(t, func(t *testing.T, w *testTable) {
-		w.format = core.FormatReleased
-		w.sendLarge(t, 1, 10, time.Hour)
-		w.requireCounts(t, 1, 0)
-		w.sendLarge(t, 2, wire.MaxWholeBytes/PartBytes+2, time.Hour)
-		w.requireCounts(t, 1, 1)
-		if s := w.Stats(); s.Failed != 1 || len(w.parts) > 0 {
-			t.Errorf("%d are counted as failed, and %d parts were sent; want one and none", s.Failed, len(w.parts))
-		}
-	})
-}
-
 // If a repeated request needs the same large answer, or stores the same set, it is sent
 // only once.
 func TestRepeatedIsSentOnce(t *testing.T) {

@@ -64,16 +64,16 @@ func (t *Transport) put(addr string, e *core.Envelope) *peer {
 		p = nil
 		t.count.refused.Add(1)
 		if size := wire.Size(e); size > wire.MaxEnvelopeBytes {
-			t.tooLarge(addr, size, wire.MaxEnvelopeBytes)
+			t.tooLarge(addr, size)
 		}
 	}
 	return p
 }
 
 // tooLarge logs that an envelope is too large to be sent, but not too often.
-func (t *Transport) tooLarge(addr string, size, most int) {
+func (t *Transport) tooLarge(addr string, size int) {
 	if t.logs.tooLarge.Due() {
-		t.options.Logger.Warn("message to peer is too large", "addr", addr, "bytes", size, "limit", most)
+		t.options.Logger.Warn("message to peer is too large", "addr", addr, "bytes", size, "limit", wire.MaxEnvelopeBytes)
 	}
 }
 

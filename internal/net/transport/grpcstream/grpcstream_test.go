@@ -19,7 +19,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
@@ -179,15 +178,14 @@ func TestOddPeers(t *testing.T) {
 	}
 }
 
-// releasedPeer is a node of the first release. Its hello has no format, and it does not
-// understand parts.
-type releasedPeer struct {
+// olderPeer is a node of release 0.8.
+type olderPeer struct {
 	dynamov1.UnimplementedPeerServer
 	got chan *dynamov1.Batch
 }
 
-func (r *releasedPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
-	if err := stream.Send(&dynamov1.Batch{From: "n2"}); err != nil {
+func (r *olderPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
+	if err := stream.Send(&dynamov1.Batch{From: "n2", Format: uint32(core.FormatOldest - 1)}); err != nil {
 		return err
 	}
 	for {
@@ -199,36 +197,26 @@ func (r *releasedPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dy
 	}
 }
 
-// A node that does not understand parts gets whole large messages. Requests that are too
-// large for it come back at once.
-func TestReleasedPeer(t *testing.T) {
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(id.MaxMessageBytes))
+func TestOlderReleaseGetsNoMessages(t *testing.T) {
+	server := grpc.NewServer()
 	defer server.Stop()
-	peer := &releasedPeer{got: make(chan *dynamov1.Batch, 10)}
+	peer := &olderPeer{got: make(chan *dynamov1.Batch, 10)}
 	dynamov1.RegisterPeerServer(server, peer)
 	ln := transporttest.Listen(t, "")
 	go func() { _ = server.Serve(ln) }()
 
-	a := start(t)
-	for req, values := range []int{2, id.MaxMessageBytes / id.MaxValueBytes} {
-		var set version.Siblings
-		for range values {
-			set, _ = set.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Seq: 1}}, version.Write{Data: make([]byte, id.MaxValueBytes)})
-		}
-		e := a.request(uint64(req))
-		e.Msg = &core.Apply{Key: core.NewKey("k"), Set: set}
-		if !a.Send(ln.Addr().String(), e) {
-			t.Fatalf("envelope %d is not accepted", req)
-		}
-	}
-	if b := receive(t, "the large message", peer.got); b.Part != nil || len(b.Envelopes) != 1 || b.Envelopes[0].Req != 0 {
-		t.Errorf("the peer gets a part: %v, with %d envelopes", b.Part != nil, len(b.Envelopes))
-	}
-	if e := receive(t, "the one that is too large", a.failed); e.Req != 1 {
-		t.Errorf("envelope %d comes back; want 1", e.Req)
+	reported := make(chan core.Format, 10)
+	a := &testNode{sink: newSink()}
+	a.Served = streams().Start(t, transporttest.Listen(t, ""), transport.Options{
+		Handler: a.sink, Mono: mono, OlderRelease: func(_ string, f core.Format) { reported <- f },
+	})
+	a.send(t, ln.Addr().String(), 1)
+	receive(t, "the unsent request", a.failed)
+	if got := receive(t, "the report", reported); got != core.FormatOldest-1 {
+		t.Errorf("format %d is reported; want %d", got, core.FormatOldest-1)
 	}
 	if len(peer.got) > 0 {
-		t.Error("the peer gets more")
+		t.Errorf("the peer gets %v", <-peer.got)
 	}
 }
 

@@ -16,8 +16,7 @@ import (
 type Hello struct {
 	Node     string `json:"node"`
 	Protocol int    `json:"protocol"`
-	// Format is the newest format that the node reads. If it is missing, the node reads the
-	// first one.
+	// Format is the newest format that the node reads. Release 0.1 sends none.
 	Format core.Format `json:"format,omitempty"`
 }
 

@@ -19,7 +19,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -108,22 +107,28 @@ func TestOddAddresses(t *testing.T) {
 	}
 }
 
+// helloWith returns the hello of a node n2 that reads a format.
+func helloWith(f core.Format) string {
+	return fmt.Sprintf(`{"node":"n2","protocol":1,"format":%d}`, f)
+}
+
 // A peer that does not send a valid hello gets no messages.
 func TestOddPeers(t *testing.T) {
+	valid := helloWith(core.FormatNewest)
 	for name, says := range map[string]func(w http.ResponseWriter){
 		"no such path": func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) },
 		"text":         func(w http.ResponseWriter) { _, _ = io.WriteString(w, "hello") },
-		"nobody":       func(w http.ResponseWriter) { _, _ = io.WriteString(w, `{"node":"","protocol":1}`) },
-		"no protocol":  func(w http.ResponseWriter) { _, _ = io.WriteString(w, `{"node":"n2"}`) },
+		"nobody":       func(w http.ResponseWriter) { _, _ = io.WriteString(w, strings.Replace(valid, "n2", "", 1)) },
+		"no protocol":  func(w http.ResponseWriter) { _, _ = io.WriteString(w, strings.Replace(valid, `"protocol":1,`, "", 1)) },
 		"much":         func(w http.ResponseWriter) { _, _ = io.WriteString(w, strings.Repeat(" ", maxHelloBytes+1)) },
 		"a close": func(w http.ResponseWriter) {
 			w.Header().Set("Connection", "close")
-			_, _ = io.WriteString(w, `{"node":"n2","protocol":1}`)
+			_, _ = io.WriteString(w, valid)
 		},
 		"more": func(w http.ResponseWriter) {
 			conn, _, err := w.(http.Hijacker).Hijack()
 			if err == nil {
-				_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 26\r\n\r\n{\"node\":\"n2\",\"protocol\":1}HTTP/1.1 200 OK\r\n\r\n")
+				_, _ = fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%sHTTP/1.1 200 OK\r\n\r\n", len(valid), valid)
 				_ = conn.Close()
 			}
 		},
@@ -162,7 +167,7 @@ func TestPeersThatRefuse(t *testing.T) {
 			var batches atomic.Int64
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path == HelloPath {
-					_ = json.NewEncoder(w).Encode(Hello{Node: "n2", Protocol: protocol})
+					_ = json.NewEncoder(w).Encode(Hello{Node: "n2", Protocol: protocol, Format: core.FormatNewest})
 					return
 				}
 				if r.URL.Path != EnvelopesPath {
@@ -197,7 +202,7 @@ func TestFinishedConnections(t *testing.T) {
 	batches := make(chan struct{}, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == HelloPath {
-			_ = json.NewEncoder(w).Encode(Hello{Node: "n2", Protocol: protocol})
+			_ = json.NewEncoder(w).Encode(Hello{Node: "n2", Protocol: protocol, Format: core.FormatNewest})
 			return
 		}
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -212,42 +217,24 @@ func TestFinishedConnections(t *testing.T) {
 	}
 }
 
-// A node that does not understand parts gets whole large messages. Requests that are too
-// large for it come back at once.
-func TestReleasedPeer(t *testing.T) {
-	got := make(chan []byte, 10)
+func TestOlderReleaseGetsNoMessages(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == HelloPath {
-			_, _ = io.WriteString(w, `{"node":"n2","protocol":1}`)
-			return
+		if r.URL.Path != HelloPath {
+			t.Errorf("the peer gets a request for %s", r.URL.Path)
 		}
-		body, _ := io.ReadAll(r.Body)
-		got <- body
-		_, _ = io.WriteString(w, `{"delivered":1}`)
+		_, _ = io.WriteString(w, helloWith(core.FormatOldest-1))
 	}))
 	defer server.Close()
-	addr := server.Listener.Addr().String()
 
-	a := start(t)
-	for req, values := range []int{1, id.MaxMessageBytes / id.MaxValueBytes} {
-		var set version.Siblings
-		for range values {
-			set, _ = set.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Seq: 1}}, version.Write{Data: make([]byte, id.MaxValueBytes)})
-		}
-		e := a.request(uint64(req))
-		e.Msg = &core.Apply{Key: core.NewKey("k"), Set: set}
-		if !a.Send(addr, e) {
-			t.Fatalf("envelope %d is not accepted", req)
-		}
-	}
-	if b := receive(t, "the large message", got); !strings.Contains(string(b[:200]), `"envelopes"`) {
-		t.Errorf("the peer gets %.200s", b)
-	}
-	if e := receive(t, "the one that is too large", a.failed); e.Req != 1 {
-		t.Errorf("envelope %d comes back; want 1", e.Req)
-	}
-	if len(got) > 0 {
-		t.Error("the peer gets more")
+	reported := make(chan core.Format, 10)
+	a := &testNode{sink: newSink()}
+	a.Served = posts(nil).Start(t, transporttest.Listen(t, ""), transport.Options{
+		Handler: a.sink, Mono: mono, OlderRelease: func(_ string, f core.Format) { reported <- f },
+	})
+	a.send(t, server.Listener.Addr().String(), 1)
+	receive(t, "the unsent request", a.failed)
+	if got := receive(t, "the report", reported); got != core.FormatOldest-1 {
+		t.Errorf("format %d is reported; want %d", got, core.FormatOldest-1)
 	}
 }
 
@@ -279,7 +266,8 @@ func TestBatchTimeout(t *testing.T) {
 					t.Fatal(err)
 				}
 				if r.URL.Path == HelloPath {
-					_, _ = io.WriteString(theirs, "HTTP/1.1 200 OK\r\nContent-Length: 26\r\n\r\n{\"node\":\"n2\",\"protocol\":1}")
+					hello := helloWith(core.FormatNewest)
+					_, _ = fmt.Fprintf(theirs, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(hello), hello)
 				}
 			}
 			if _, err := from.ReadByte(); !errors.Is(err, io.EOF) || time.Since(began) != want {

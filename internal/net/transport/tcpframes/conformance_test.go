@@ -16,17 +16,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConformance(t *testing.T) { transporttest.Run(t, protocol(nil, nil)) }
+func TestConformance(t *testing.T) { transporttest.Run(t, protocol(nil)) }
 
 // All nodes are in other datacentres.
-func TestConformanceCompressed(t *testing.T) { transporttest.Run(t, protocol(everyone, nil)) }
+func TestConformanceCompressed(t *testing.T) { transporttest.Run(t, protocol(everyone)) }
 
-func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, protocol(nil, nil)) }
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, protocol(nil)) }
 
 func everyone(string) core.Distance { return core.OtherDatacentre }
 
-func protocol(distanceTo func(addr string) core.Distance, older *transport.Carrier) transporttest.Protocol {
-	return transporttest.Protocol{Carrier: Carrier(distanceTo, older), Serve: serve, Inject: inject}
+func protocol(distanceTo func(addr string) core.Distance) transporttest.Protocol {
+	return transporttest.Protocol{Carrier: Carrier(distanceTo), Serve: serve, Inject: inject}
 }
 
 func serve(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {

@@ -20,7 +20,7 @@ func onLoopback(t *testing.T) (*transporttest.Served, sink, string) {
 	t.Helper()
 	s := sink{make(chan *core.Envelope, 10_000), make(chan *core.Envelope, 10_000)}
 	began := time.Now()
-	a := protocol(nil, nil).Start(t, transporttest.Listen(t, ""), transport.Options{Handler: s, Mono: func() time.Duration { return time.Since(began) }})
+	a := protocol(nil).Start(t, transporttest.Listen(t, ""), transport.Options{Handler: s, Mono: func() time.Duration { return time.Since(began) }})
 	return a, s, a.Addr
 }
 

@@ -1,20 +1,21 @@
 package tcpframes
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
-	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
@@ -35,15 +36,15 @@ type testNode struct {
 	dials atomic.Int32
 }
 
-func start(t *testing.T, n *memconn.Network, host string, older *transport.Carrier) *testNode {
+func start(t *testing.T, n *memconn.Network, host string) *testNode {
 	t.Helper()
-	return startWith(t, n, host, protocol(nil, older), transport.Options{})
+	return startWith(t, n, host, protocol(nil), transport.Options{})
 }
 
 // startIn starts a node that is in another datacentre than some of its peers.
 func startIn(t *testing.T, n *memconn.Network, host string, distanceTo func(string) core.Distance) *testNode {
 	t.Helper()
-	return startWith(t, n, host, protocol(distanceTo, nil), transport.Options{})
+	return startWith(t, n, host, protocol(distanceTo), transport.Options{})
 }
 
 func startWith(t *testing.T, n *memconn.Network, host string, p transporttest.Protocol, o transport.Options) *testNode {
@@ -80,7 +81,7 @@ func (a *testNode) ask(t *testing.T, req uint64) {
 func TestPings(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memconn.New()
-		a, b := start(t, n, "a", nil), start(t, n, "b", nil)
+		a, b := start(t, n, "a"), start(t, n, "b")
 		a.ask(t, 1)
 		<-b.delivered
 		time.Sleep(4 * time.Minute) // less than the time after which the transport removes an idle address
@@ -99,69 +100,71 @@ func TestPings(t *testing.T) {
 	})
 }
 
-// older is a link to a node that does not understand frames.
-type older struct {
-	sent   chan core.ReqID
-	broken chan struct{}
-	end    func() // closes broken
-}
-
-func (o *older) Send(m *transport.Message) error {
-	m.Begin(0)
-	o.sent <- m.Envelopes[0].Req
-	return nil
-}
-
-func (o *older) Receive() (wire.PartAnswer, error) {
-	<-o.broken
-	return wire.PartAnswer{}, io.EOF
-}
-
-func (o *older) Close() error {
-	o.end()
-	return nil
-}
-
-// A node of the first release answers the preface like a malformed HTTP request. It gets
-// its messages through the other carrier until it is upgraded.
-func TestOlderNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		n := memconn.New()
-		by := &older{sent: make(chan core.ReqID, 1), broken: make(chan struct{})}
-		by.end = sync.OnceFunc(func() { close(by.broken) })
-		a := start(t, n, "a", &transport.Carrier{Handshake: func(conn net.Conn, _ string, _ certs.Nodes) (transport.Link, core.Format, error) {
-			return by, core.FormatReleased, conn.Close()
-		}})
-		ln, err := n.Listen("b:1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-				_, _ = io.ReadFull(conn, make([]byte, len(Preface)))
-				_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n")
-				_ = conn.Close()
+// answerPrefaces answers each preface at the address b:1 with a greeting. It returns a function that stops this, and returns the
+// bytes that have arrived after the greetings.
+func answerPrefaces(t *testing.T, n *memconn.Network, greet func(net.Conn) error) (stop func() []byte) {
+	t.Helper()
+	ln, err := n.Listen("b:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	var received bytes.Buffer
+	running.Go(func() {
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			_, err := io.ReadFull(conn, make([]byte, len(Preface)))
+			if err := errors.Join(err, greet(conn)); err != nil {
+				t.Error(err)
 			}
-		}()
-		for req := range uint64(2) {
-			a.ask(t, req)
-			if got := <-by.sent; got != core.ReqID(req) {
-				t.Errorf("request %d is sent, want %d", got, req)
-			}
-		}
-		if a.dials.Load() != 2 {
-			t.Errorf("%d connections were made; want one for each carrier", a.dials.Load())
-		}
-		if err := ln.Close(); err != nil {
-			t.Fatal(err)
-		}
-		b := start(t, n, "b", nil)
-		time.Sleep(time.Second) // a shorter connection would count as a failure
-		by.end()
-		synctest.Wait()
-		a.ask(t, 2)
-		if e := <-b.delivered; e.Req != 2 {
-			t.Errorf("request %d arrives", e.Req)
+			_, _ = received.ReadFrom(conn) // until the sender closes the connection
+			_ = conn.Close()
 		}
 	})
+	return func() []byte {
+		_ = ln.Close()
+		running.Wait()
+		return received.Bytes()
+	}
+}
+
+// greetAsHTTP answers like release 0.1, which takes the preface for a malformed HTTP request.
+func greetAsHTTP(conn net.Conn) error {
+	_, err := io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n")
+	return err
+}
+
+// greetWithOlderFormat answers like release 0.8.
+func greetWithOlderFormat(conn net.Conn) error {
+	hello, err := (&dynamov1.Batch{From: "b", Format: uint32(core.FormatOldest - 1)}).MarshalVT()
+	if err != nil {
+		return err
+	}
+	peer := frame.NewConn(conn, maxFrame)
+	copy(peer.Alloc(len(hello)), hello)
+	return peer.Send()
+}
+
+func TestOlderReleaseGetsNoMessagesUntilItsUpgrade(t *testing.T) {
+	for want, greet := range map[core.Format]func(net.Conn) error{0: greetAsHTTP, core.FormatOldest - 1: greetWithOlderFormat} {
+		bubble.Test(t, func(t *testing.T) {
+			n := memconn.New()
+			reported := make(chan core.Format, 10)
+			a := startWith(t, n, "a", protocol(nil), transport.Options{OlderRelease: func(_ string, f core.Format) { reported <- f }})
+			stop := answerPrefaces(t, n, greet)
+			a.ask(t, 1)
+			if e, got := <-a.failed, <-reported; e.Req != 1 || got != want {
+				t.Errorf("request %d comes back, and format %d is reported; want format %d", e.Req, got, want)
+			}
+			if received := stop(); len(received) > 0 {
+				t.Errorf("the peer with format %d gets %q", want, received)
+			}
+
+			b := start(t, n, "b")
+			time.Sleep(time.Minute) // the pause after a failed attempt ends
+			a.ask(t, 2)
+			if e := <-b.delivered; e.Req != 2 {
+				t.Errorf("request %d arrives after the upgrade", e.Req)
+			}
+		})
+	}
 }

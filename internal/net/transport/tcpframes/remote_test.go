@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
@@ -44,7 +43,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 			}
 			return core.OtherZone
 		})
-		b, r := start(t, n, "b", nil), newRelays()
+		b, r := start(t, n, "b"), newRelays()
 		for range 3 {
 			for _, remote := range []bool{false, true} {
 				moved.Store(remote)
@@ -74,7 +73,7 @@ func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
 		n := memconn.New()
 		var distance atomic.Value
 		a := startIn(t, n, "a", func(string) core.Distance { return distance.Load().(core.Distance) })
-		b, r := start(t, n, "b", nil), newRelays()
+		b, r := start(t, n, "b"), newRelays()
 		for _, d := range []core.Distance{core.SameZone, core.OtherZone, core.SameZone} {
 			distance.Store(d)
 			time.Sleep(transport.PingAfter + time.Second)
@@ -89,54 +88,12 @@ func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
 	})
 }
 
-// A node that reads only FormatExpiry gets no compressed messages.
-func TestOlderPeerGetsPlainMessages(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		n := memconn.New()
-		a, r := startIn(t, n, "a", everyone), newRelays()
-		ln, err := n.Listen("b:1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = ln.Close() }()
-		e, _ := r.next(a.mono())
-		if !a.Send("b:1", e) {
-			t.Fatal("a message is refused")
-		}
-		conn, err := ln.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = conn.Close() }()
-		if _, err := io.ReadFull(conn, make([]byte, len(Preface))); err != nil {
-			t.Fatal(err)
-		}
-		hello, err := (&dynamov1.Batch{From: "b", Format: uint32(core.FormatExpiry)}).MarshalVT()
-		if err != nil {
-			t.Fatal(err)
-		}
-		peer := frame.NewConn(conn, maxFrame)
-		copy(peer.Alloc(len(hello)), hello)
-		if err := peer.Send(); err != nil {
-			t.Fatal(err)
-		}
-		b, err := peer.Next()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var d wire.Decoder
-		if got, err := d.Decode(0, b, func(*core.Envelope) {}); err != nil || got.Delivered != 1 {
-			t.Errorf("%d envelopes arrive: %v", got.Delivered, err)
-		}
-	})
-}
-
 // A damaged stream ends its connection, with a log line.
 func TestDamagedStreamEndsTheConnection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var log bytes.Buffer
-		b := startWith(t, n, "b", protocol(nil, nil), transport.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		b := startWith(t, n, "b", protocol(nil), transport.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		conn, err := n.Dialer("a")(t.Context(), "b:1")
 		if err != nil {
 			t.Fatal(err)

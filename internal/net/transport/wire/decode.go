@@ -266,9 +266,7 @@ func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 		return m, err
 	}
 	m.Replaced = new(version.Clock)
-	if len(in.ReplacedDots) > 0 {
-		*m.Replaced, err = clock(in.ReplacedDots)
-	}
+	*m.Replaced, err = clock(in.ReplacedDots)
 	return m, err
 }
 

@@ -179,8 +179,8 @@ func TestHello(t *testing.T) {
 		t.Errorf("the hello of n1 is that of %+v: %v", got, err)
 	}
 	released := []byte("\n\x02n1") // without a format
-	if got, err := DecodeHello(released, nil); got != (Hello{Node: "n1", Format: core.FormatReleased}) || err != nil {
-		t.Errorf("the hello of a released node is that of %+v: %v", got, err)
+	if got, err := DecodeHello(released, nil); got != (Hello{Node: "n1"}) || err != nil {
+		t.Errorf("the hello of release 0.1 is that of %+v: %v", got, err)
 	}
 	if _, err := DecodeHello(nil, nil); err == nil {
 		t.Error("a hello without a name is accepted")
@@ -259,17 +259,6 @@ func TestForwardedArguments(t *testing.T) {
 		if got := e[0].Msg.(*core.Forward); got.Value != nil || !reflect.DeepEqual(got.Update, m.Update) || !reflect.DeepEqual(got.Restore, m.Restore) {
 			t.Errorf("%+v arrives as %+v", m, got)
 		}
-	}
-}
-
-// An older release says that a write was replaced, but not which dots it had. The write must still count as executed.
-func TestReplacedWithoutDots(t *testing.T) {
-	m, err := readReply(&dynamov1.ReadReply{Set: version.Siblings{}.AppendBinary(nil), Replaced: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := m.(*core.ReadReply).Replaced; got == nil || !got.IsEmpty() {
-		t.Errorf("the replaced dots are %v; want an empty clock", got)
 	}
 }
 
