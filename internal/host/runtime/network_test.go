@@ -48,7 +48,7 @@ func (n *testNetwork) Transport(name string, h runtime.Handler, mono func() time
 		return nil, err
 	}
 	t, err := transport.New(transport.Options{
-		Self: id.Node(name), Handler: h, Mono: mono, Carrier: tcpframes.Carrier(nil, nil),
+		Self: id.Node(name), Handler: h, Mono: mono, Carrier: tcpframes.Carrier(nil),
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.conns.Dialer(name)(ctx, to+port) },
 	})
 	if err != nil {

@@ -102,6 +102,20 @@ func (c *cluster) add(i int, wrap func(runtime.Engine) runtime.Engine) {
 	if wrap != nil {
 		engine = wrap(store)
 	}
+	r, err := runtime.New(c.options(i, engine))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.nodes = append(c.nodes, r)
+	c.t.Cleanup(func() {
+		if err := errors.Join(r.Stop(), store.Close()); err != nil {
+			c.t.Error(err)
+		}
+	})
+}
+
+// options returns the options of node i.
+func (c *cluster) options(i int, engine runtime.Engine) runtime.Options {
 	o := runtime.Options{
 		Engine: engine,
 		Logger: slog.New(slog.DiscardHandler),
@@ -136,16 +150,7 @@ func (c *cluster) add(i int, wrap func(runtime.Engine) runtime.Engine) {
 	} else if c.machine != nil {
 		o.Clocks = c.machine.clocks()
 	}
-	r, err := runtime.New(o)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.nodes = append(c.nodes, r)
-	c.t.Cleanup(func() {
-		if err := errors.Join(r.Stop(), store.Close()); err != nil {
-			c.t.Error(err)
-		}
-	})
+	return o
 }
 
 func name(i int) id.Node { return id.Node(fmt.Sprintf("n%d", i+1)) }

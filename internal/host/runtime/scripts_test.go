@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -36,20 +35,6 @@ func TestSilentPeerIsSoonNotAskedForScripts(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		if peers := c.nodes[0].ScriptPeers(); !slices.Equal(peers, []id.Node{"n2"}) {
-			t.Errorf("the peers are %v", peers)
-		}
-	})
-}
-
-func TestNobodyIsAskedForScriptsDuringAnUpgrade(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := tunedCluster(t, 3, nil, func(o *node.Options) {
-			if o.Self == "n1" {
-				o.Format = core.FormatScriptFetch - 1
-			}
-		})
-		time.Sleep(time.Minute)
-		if peers := c.nodes[1].ScriptPeers(); len(peers) != 0 {
 			t.Errorf("the peers are %v", peers)
 		}
 	})

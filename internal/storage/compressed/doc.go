@@ -25,6 +25,6 @@
 //     0.37 to 0.42 of their size, and 3 µs of CPU time. S2 alone gives 0.47 to 0.54. The fastest
 //     level of zstd gives 0.33 to 0.37, but a put of a cluster with lss takes 70 % more CPU time,
 //     and not 8 %. A dictionary of stored records would keep data that clients have deleted.
-//   - Nothing is compressed in a data directory that an older program has created, not even after a
-//     while or with a setting. An operator would find out too late that the node cannot go back.
+//   - Nothing is compressed in a data directory that an older program has created, until that program refuses the
+//     directory anyway (storage.FormatFenced). An operator would find out too late that the node cannot go back.
 package compressed

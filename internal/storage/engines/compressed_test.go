@@ -3,6 +3,7 @@
 package engines_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
@@ -10,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -69,5 +71,44 @@ func TestOlderDirectory(t *testing.T) {
 	}
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestFencedOlderDirectory checks that a directory of format 1 keeps its uncompressed records after a fence. No older program
+// opens it again, so new records are compressed from the next start on.
+func TestFencedOlderDirectory(t *testing.T) {
+	long.Only(t)
+	var fence func() error
+	o := storage.Options{Engine: bolt.Name, Dir: t.TempDir(), Node: "n1", OnFence: func(f func() error) { fence = f }}
+	record := string(recordOf(make([]byte, 10_000)))
+	oldKey, newKey := string(core.NewKey("old").Data()), string(core.NewKey("new").Data())
+	e, identity, err := storage.Open(o, bolt.Driver())
+	if err != nil || identity.Format != storage.FormatPlain {
+		t.Fatalf("%+v, %v", identity, err)
+	}
+	put(t, e, oldKey, record)
+	if err := errors.Join(fence(), e.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	if e, identity, err = engines.Open(o); err != nil || identity.Format != storage.FormatFenced {
+		t.Fatalf("%+v, %v", identity, err)
+	}
+	put(t, e, newKey, record)
+	for _, key := range []string{oldKey, newKey} {
+		if v, err := e.Get([]byte(key)); err != nil || string(v) != record {
+			t.Errorf("the record %q has %d bytes, %v; want %d", key, len(v), err, len(record))
+		}
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	stored := &checkResult{pairs: make(map[string]string)}
+	if _, err := storage.Check(o, stored, bolt.Driver()); err != nil {
+		t.Fatal(err)
+	}
+	if size := len(stored.pairs[newKey]); stored.pairs[oldKey] != record || size == 0 || size > len(record)/10 {
+		t.Errorf("the old record is stored in %d bytes and the new one in %d; want only the new one compressed", len(stored.pairs[oldKey]), size)
 	}
 }
