@@ -22,7 +22,7 @@ const (
 	// limit they have for their own clients.
 	MaxGuardedBytes = id.MaxValueBytes
 
-	// SmallGuardedBytes is that limit until the members have agreed on FormatLargeValues.
+	// SmallGuardedBytes is the size above which a guarded value is large. Peers wait longer for its transfer; see Postponed.
 	SmallGuardedBytes = 1 << 20
 )
 
@@ -117,7 +117,7 @@ type GuardedValue struct {
 	// display and backups. A write with IfVersion, no TTL and the Expires of that version keeps its lifetime.
 	TTL time.Duration
 	// Left is only set in a result: the value lasts at least so long from the beginning of the request. It is 0 if the value
-	// never expires, or if an older release has answered.
+	// never expires.
 	Left time.Duration
 	// Version grows with each change of the key, also after it was gone. It is below 2^63, and 0 if the key does not exist.
 	Version uint64

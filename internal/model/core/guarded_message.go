@@ -39,7 +39,7 @@ type (
 		// BeginBy is the Mono of the receiver's process Start from which the request is not executed; 0: there is no limit.
 		Start   uint64
 		BeginBy time.Duration
-		Peeks   bool // as in Guarded; from FormatPeeks on
+		Peeks   bool // as in Guarded
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
@@ -47,15 +47,15 @@ type (
 		Value GuardedValue
 		// Again says that the request waits for the turn of a write, or for a transaction. The sender should repeat it here.
 		Again bool
-		// Clock is the Mono of the answering process, and Start its start. Older releases send neither.
+		// Clock is the Mono of the answering process, and Start its start.
 		Start uint64
 		Clock time.Duration
 		// Delay is how long the sender should hold back its client's reply, because writers outrun eviction.
 		Delay time.Duration
 	}
 
-	// Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a large value. It needs
-	// FormatLargeValues, and waits for no disk.
+	// Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a large value. It
+	// waits for no disk.
 	Postponed struct {
 		Bytes int // to transfer; at most MaxGuardedStateBytes
 	}
@@ -70,10 +70,9 @@ type (
 		Cleans bool
 		// Peeks says that the read is only for requests with Propose.Peeks.
 		Peeks bool
-		// Known is the ballot of a state that the sender has, so the answer omits it. It needs FormatShortRounds.
+		// Known is the ballot of a state that the sender has, so the answer omits it.
 		Known Ballot
 		// OnlyUse says that the sender has read the key of a cache without this owner, which counts the use and does not reply.
-		// It needs FormatShortRounds.
 		OnlyUse bool
 	}
 	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
@@ -85,7 +84,7 @@ type (
 		State    []byte
 		Age      time.Duration // for how long the owner has had State, at least
 		Lived    time.Duration // the age of its value at this owner, if that has a TTL
-		Full     bool          // the owner has no space for a larger value; from FormatFullOwners on
+		Full     bool          // the owner has no space for a larger value
 	}
 
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
@@ -96,17 +95,17 @@ type (
 		State  []byte
 		Lived  time.Duration // the age of its value, for an owner that lacks it
 		// UsesReserve says that a client's request has no majority without a full disk, which then stores the state in its
-		// reserve. It needs FormatFullOwners.
+		// reserve.
 		UsesReserve bool
 
-		// First is 0 except in a short round, which needs FormatShortRounds. That round also asks for the promise of the ballots First
+		// First is 0 except in a short round. That round also asks for the promise of the ballots First
 		// to Ballot, which the sender has given. Base is the sender's accepted ballot, and Expired says that the TTL of that
 		// value is over by the sender's age.
 		First, Base Ballot
 		Expired     bool
 
 		// DataOf, unless it is 0, says that State lacks its data. That is the data of the write which the receiver's process DataStart
-		// has forwarded with this request ID. It needs FormatLargeValues.
+		// has forwarded with this request ID.
 		DataOf    ReqID
 		DataStart uint64
 	}
@@ -132,7 +131,7 @@ type (
 		After    GuardedKey // zero: from the beginning
 		Database uint8      // 0: all
 		ListOptions
-		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend, and need FormatGuardedIndexes.
+		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend.
 		Spans []TreeSpan
 		// Parts, unless it is 0, asks for the hash tree's sums over so many equal parts of each span, instead of states. It is a
 		// power of two up to MaxSpanParts.
@@ -159,8 +158,7 @@ type AcceptedState struct {
 	Ballot Ballot
 	State  []byte
 	Lived  time.Duration // as in Prepared
-	// Pending says that the owner has promised a higher ballot. Ballot is 0 if it has accepted nothing yet. Owners report both
-	// from FormatOpenPromises on.
+	// Pending says that the owner has promised a higher ballot. Ballot is 0 if it has accepted nothing yet.
 	Pending bool
 }
 

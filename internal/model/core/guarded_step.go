@@ -6,7 +6,7 @@ const (
 	// MaxTransactionKeys limits the guarded keys of a transaction.
 	MaxTransactionKeys = 1024
 
-	// SmallTransactionKeys is that limit until the members have agreed on FormatLargeTransactions. A transaction with more keys is large.
+	// SmallTransactionKeys is the number of keys above which a transaction is large.
 	SmallTransactionKeys = 128
 
 	// MaxTransactionBytes limits the values of all keys of a transaction together.
@@ -19,7 +19,7 @@ const (
 	ReceiptOverhead = 16
 )
 
-// GuardedStep is what a transaction across guarded keys does with one of them. It is immutable, and needs FormatTransactions.
+// GuardedStep is what a transaction across guarded keys does with one of them. It is immutable.
 // The README of package guarded has the protocol.
 type GuardedStep struct {
 	Kind StepKind
@@ -33,7 +33,7 @@ type GuardedStep struct {
 	Stamp uint64
 	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
 	Writes bool
-	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it. It needs FormatLargeTransactions.
+	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it.
 	Large bool
 
 	// The other keys are in the same database.
@@ -59,7 +59,7 @@ const (
 	InstallStep                     // ends the hold of a committed attempt, and writes its value
 	ReleaseStep                     // ends the hold of an attempt that will never commit
 	DropReceiptStep                 // drops the receipt
-	WaitStep                        // waits until the attempt is the next one that may reserve the key; needs FormatWaitlists
+	WaitStep                        // waits until the attempt is the next one that may reserve the key
 )
 
 // Is reports whether s, which may be nil, has a kind.
