@@ -136,9 +136,9 @@ func TestStatus(t *testing.T) {
 
 func TestOverdue(t *testing.T) {
 	r := &metrics.Reading{Now: time.Unix(100, 0)}
-	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer=""} 0`, `dynamo_forgetting_paused{reason="upgrade"} 0`)
-	r.Status.Removal = core.Removal{OverdueSince: time.Minute, OverdueFor: "n3", Pause: core.PausedForUpgrade}
-	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer="n3"} 40`, `dynamo_forgetting_paused{reason="upgrade"} 1`, `dynamo_forgetting_paused{reason="layout"} 0`)
+	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer=""} 0`, `dynamo_forgetting_paused{reason="layout"} 0`)
+	r.Status.Removal = core.Removal{OverdueSince: time.Minute, OverdueFor: "n3"}
+	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer="n3"} 40`, `dynamo_forgetting_paused{reason="layout"} 0`)
 	r.Status.Removal = core.Removal{OverdueSince: time.Hour, Pause: core.PausedForLayout} // the clock was set back
 	wantLines(t, r, `dynamo_forgetting_overdue_seconds{peer=""} 0`, `dynamo_forgetting_paused{reason="layout"} 1`)
 }

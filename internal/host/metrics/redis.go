@@ -6,7 +6,7 @@ func redisFamilies(r *Reading) []family {
 	c := &r.Channels
 	return []family{
 		counters("redis_refused_total", "Redis commands that were refused as unsupported, including within scripts. A series begins with its first refusal. "+
-			"The label helps is database, setting, upgrade or nothing. The dynamo status command names a client.",
+			"The label helps is database, setting or nothing. The dynamo status command names a client.",
 			[]string{"command", "reason", "helps"}, func(emit emitValue) {
 				if len(r.RedisRefusals) == 0 { // so that every node has the metric
 					emit(0, refusal.Other, refusal.NoCommand.Info().Name, refusal.NoCommand.Info().Helps)

@@ -21,7 +21,7 @@ func newPair(tb testing.TB, smallTreeKeys ...int) *measurement {
 	tb.Helper()
 	c := newCluster(tb, 2, 2, 1, 1)
 	for i, h := range c.nodes {
-		h.smallTreeKeys, h.agreed = smallTreeKeys[i], core.FormatCells
+		h.smallTreeKeys = smallTreeKeys[i]
 		c.start(h, 1)
 	}
 	c.run(time.Second)
@@ -149,24 +149,6 @@ func TestWrongCellIsNoticed(t *testing.T) {
 		}
 		c.requireEqual(40)
 	}
-}
-
-func TestNoNewMessageBeforeTheFormatIsAgreed(t *testing.T) {
-	c, keys := newCrowdedPair(t)
-	for _, h := range c.nodes {
-		h.agreed = core.FormatCells - 1
-		c.start(h, 1)
-	}
-	c.put(0, keys[0], "new")
-	c.drop = func(e *core.Envelope) bool {
-		_, cells := e.Msg.(*core.CellsAsk)
-		if m, ok := e.Msg.(*core.BucketAsk); cells || ok && m.Spans != nil {
-			t.Fatalf("%+v is sent", e.Msg)
-		}
-		return false
-	}
-	c.run(2 * interval)
-	c.requireEqual(len(keys))
 }
 
 func TestInvalidCellsEndTheExchange(t *testing.T) {

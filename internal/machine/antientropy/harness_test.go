@@ -45,9 +45,8 @@ type host struct {
 	store  *memory.Engine
 	shards []*shard
 	starts uint64
-	// smallTreeKeys and agreed apply from the next start. Trees have no cells unless agreed allows them.
+	// smallTreeKeys applies from the next start.
 	smallTreeKeys int
-	agreed        core.Format
 	scanned       int // records
 }
 
@@ -118,7 +117,7 @@ func (c *cluster) start(h *host, shards int) {
 }
 
 func (c *cluster) setView(h *host) {
-	v := &core.View{Self: h.id, Cluster: 1, Agreed: h.agreed, Layouts: core.LayoutState{Live: c.live, Phase: c.phase}}
+	v := &core.View{Self: h.id, Cluster: 1, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: c.live, Phase: c.phase}}
 	for _, m := range c.layout.Members() {
 		if m.ID != h.id {
 			status := core.Alive

@@ -186,7 +186,7 @@ func (c *chaos) restart(n *chaosNode, disk *coretest.Store) {
 func (c *chaos) setView(n *chaosNode) {
 	v := &core.View{
 		Self: n.id, Cluster: cluster, Layouts: c.layouts, Guard: c.guard, Acceptor: 1, Joined: n.view.Joined, Indexed: 1,
-		Format: core.FormatNewest, Possible: core.FormatNewest, Agreed: core.FormatNewest,
+		Agreed:  core.FormatNewest,
 		Clock:   core.Clock{State: core.ClockRight, Origin: c.now.Wall - c.now.Mono},
 		Leaving: !c.layouts.Newest().Has(n.id) && c.chance(50),
 	}

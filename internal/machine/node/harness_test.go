@@ -31,7 +31,7 @@ func newLayout(t *testing.T, nodes ...id.Node) *ring.Layout {
 
 // stableView returns a node's view of one layout, with all members alive.
 func stableView(self id.Node, l *ring.Layout) *core.View {
-	v := &core.View{Self: self, Cluster: cluster, Agreed: coretest.Format(), Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+	v := &core.View{Self: self, Cluster: cluster, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	for _, m := range l.Members() {
 		if m.ID != self {
 			v.Peers = append(v.Peers, core.Peer{ID: m.ID, Start: 1, Status: core.Alive})

@@ -54,7 +54,7 @@ func newOwners(t *testing.T) *owners {
 		s := &testShard{options: o, store: coretest.NewStore(), layout: l, now: core.Now{Mono: time.Minute, Wall: time.Hour}}
 		s.Shard = node.NewShard(o, 0, countedStore{s.store, &c.cost.lookups})
 		v := stableView(m.ID, l)
-		v.Agreed, v.Format, v.Clock = core.FormatNewest, core.FormatNewest, core.Clock{State: core.ClockRight, Origin: s.now.Wall - s.now.Mono}
+		v.Clock = core.Clock{State: core.ClockRight, Origin: s.now.Wall - s.now.Mono}
 		s.SetView(s.now, v, &s.out)
 		s.commit()
 		c.shards[m.ID] = s

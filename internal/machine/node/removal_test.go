@@ -13,11 +13,7 @@ func newSingleNode(t *testing.T) *testShard {
 	t.Helper()
 	o := controlOptions("a:1")
 	o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1
-	s := newTestShard(o, newLayout(t, "n1"))
-	v := stableView("n1", s.layout)
-	v.Agreed = core.FormatRemovalRounds
-	s.SetView(s.now, v, &s.out)
-	return s
+	return newTestShard(o, newLayout(t, "n1"))
 }
 
 // deleteAndRemove deletes a key, and advances the time until its tombstone is removed.

@@ -153,25 +153,6 @@ func TestLeavingNodeStoresNothing(t *testing.T) {
 	}
 }
 
-// Control must learn at once that a request waits until the members agree on a format. On an idle shard nothing
-// else may happen until the request is late.
-func TestWaitingRequestIsReported(t *testing.T) {
-	l := newLayout(t, "n1", "n2")
-	b := newTestShard(controlOptions("a:1"), l)
-	v := stableView("n1", l)
-	v.Possible = core.FormatNewest
-	b.SetView(b.now, v, &b.out)
-	b.commit()
-	b.Submit(b.now, &core.Request{
-		Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
-		Options: core.Options{Expires: int64(time.Hour)},
-	}, &b.out)
-	b.commit()
-	if f := b.lastReport.NeedsFormat; f != core.FormatExpiry {
-		t.Errorf("the request waits for the format %d; want %d", f, core.FormatExpiry)
-	}
-}
-
 // An owner says what it had beside an overwrite, and which writes were replaced within the last minute.
 func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))

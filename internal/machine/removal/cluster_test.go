@@ -40,7 +40,6 @@ type cluster struct {
 	*coretest.Cluster
 	t        *testing.T
 	layout   *ring.Layout
-	agreed   core.Format
 	members  []*member
 	failSend func(e *core.Envelope) bool // reports whether a message cannot be sent; nil: none
 	log      []core.Envelope             // all messages so far
@@ -59,7 +58,7 @@ func newCluster(t *testing.T) *cluster {
 
 func newClusterOf(t *testing.T, nodes, partitions, fallbacks int) *cluster {
 	t.Helper()
-	c := &cluster{t: t, key: []byte("key"), agreed: core.FormatNewest}
+	c := &cluster{t: t, key: []byte("key")}
 	c.Cluster = coretest.NewCluster(t, time.Hour, c.receive)
 	c.Origin, c.OnDeliver = 999*time.Hour, func(e *core.Envelope) { c.log = append(c.log, *e) }
 	var of []ring.Member
@@ -116,7 +115,7 @@ func (c *cluster) view() {
 
 // viewAt sends one member a view with some live layouts.
 func (c *cluster) viewAt(m *member, phase core.Phase, live ...*ring.Layout) {
-	v := &core.View{Self: m.id, Cluster: 1, Agreed: c.agreed, Layouts: core.LayoutState{Live: live, Phase: phase}}
+	v := &core.View{Self: m.id, Cluster: 1, Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: live, Phase: phase}}
 	for _, peer := range c.members {
 		p := core.Peer{ID: peer.id, Start: peer.start}
 		if peer.down {

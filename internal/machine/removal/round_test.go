@@ -233,20 +233,6 @@ func TestTombstoneWithLongClockWaitsForTheTTL(t *testing.T) {
 	c.expect("after the TTL", "---")
 }
 
-func TestRemovalPausesDuringUpgrade(t *testing.T) {
-	c := newDeleted(t)
-	c.agreed = core.FormatRows
-	c.view()
-	c.run(removalTime)
-	if p := c.owners[0].Progress(); len(c.log) > 0 || p.Pause != core.PausedForUpgrade {
-		t.Errorf("%d messages before the members agree; progress %+v", len(c.log), p)
-	}
-	c.agreed = core.FormatRemovalRounds
-	c.view()
-	c.run(removalTime)
-	c.expect("after the members have agreed", "---")
-}
-
 // Each owner that is up shows how long a key is overdue, and the member that it waits for.
 func TestOverdueKeysNameTheirCause(t *testing.T) {
 	restart := func(c *cluster, m *member) { c.restart(m, m.store.Store) }

@@ -26,7 +26,7 @@ const (
 type RedisRefusal struct {
 	Command  string    `json:"command"` // its name, or "other"
 	Reason   string    `json:"reason"`  // such as needs_guarded_keys or undeclared_key
-	Helps    string    `json:"helps"`   // database, setting, upgrade or nothing
+	Helps    string    `json:"helps"`   // database, setting or nothing
 	Advice   string    `json:"advice"`  // a human-readable reason and remedy
 	Count    uint64    `json:"count"`
 	Last     time.Time `json:"last"`     // the time of the latest refusal

@@ -20,11 +20,9 @@ func TestOneNoteAboutRemoval(t *testing.T) {
 		{core.Removal{}, "", false},
 		{core.Removal{Pause: core.PausedForLayout}, "", false},
 		{core.Removal{Blocker: "n2"}, "n2 has not confirmed", false},
-		{core.Removal{Blocker: "n2", Pause: core.PausedForUpgrade}, "finish the upgrade", false},
 		{core.Removal{OverdueSince: now - time.Hour, OverdueFor: "n2", Blocker: "n2"}, "by 1h0m on n1: it is waiting for n2, which is dead", true},
 		{core.Removal{OverdueSince: now - 610*time.Second, OverdueFor: "n3"}, "by 10m on n1: it is waiting for n3, which must answer", false},
 		{core.Removal{OverdueSince: now + time.Hour}, "by 1m on n1: no member blocks it", false},
-		{core.Removal{OverdueSince: time.Hour, OverdueFor: "n3", Pause: core.PausedForUpgrade}, "by 99h0m on n1: it is paused until all", true},
 		{core.Removal{OverdueSince: time.Hour, Pause: core.PausedForLayout}, "'dynamo layout'", true},
 	} {
 		st := nodestatus.Of(core.ClusterStatus{Self: "n1", Removal: c.state}, time.UTC)

@@ -221,7 +221,7 @@ func TestHealthy(t *testing.T) {
 // A node of a divided cluster also stores what it knows of other datacentres, and has hints for them.
 func TestDividedCluster(t *testing.T) {
 	s := completeStore(t)
-	decided := decision.State{Number: 1, Format: uint32(core.FormatDatacentres), Home: "us", Replicas: 1, Quorums: ring.Majority(1)}
+	decided := decision.State{Number: 1, Format: uint32(core.FormatOldest), Home: "us", Replicas: 1, Quorums: ring.Majority(1)}
 	s.control("sites", "", 1, "us", string(s[string(core.ControlKey("layouts"))]), string(decided.AppendBinary(nil)), 0)
 	s[string(core.NewKey("missed").Hint())] = record(version.Siblings{}, core.HintOwner{Node: core.DatacentreOwner("us"), Since: 5})
 	s.addDerived()

@@ -29,7 +29,6 @@ func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
 		{"1 set k 1 ex 9, 1 incr k, 2 incr k", core.NotExecuted(core.CodeWrongClock), "wrong_clock wrong_clock 1"},
 		{"1 set k 5, 2 incr k", core.NotExecuted(core.CodeOverloaded), "overloaded 1"},
 		{"1 set k long, 2 set k 1", core.NotExecuted(core.CodeStorageFull), "storage_full OK"},
-		{"1 zadd k 1 a, 2 zcard k", core.NotExecuted(core.CodeUnsupported), "unsupported 0 1"},
 		{"1 set k 1, 2 incr k", core.NotExecuted(core.CodeNoMajority), "no_majority no_majority OK"},
 		{"1 set k 1, 2 exists k, 3 exists k, 3 incr k", unknown, "storage_full storage_full storage_full 0 OK"},
 	} {

@@ -240,7 +240,7 @@ func TestGossipShowsTheMembers(t *testing.T) {
 func TestGossipIsMerged(t *testing.T) {
 	st := cluster(t)
 	shown, err := json.Marshal(GossipRequest{
-		FromNode: "n2", Cluster: "000000000000000c", Members: membersOf(&st, time.Now()), Format: core.FormatParts,
+		FromNode: "n2", Cluster: "000000000000000c", Members: membersOf(&st, time.Now()), Format: core.FormatOldest,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -248,7 +248,7 @@ func TestGossipIsMerged(t *testing.T) {
 	b := &backend{status: st, code: core.CodeOK, reply: &core.GossipReply{}}
 	w := post(t, b, GossipPath, string(shown))
 	m, ok := b.message.(*core.Gossip)
-	if !ok || b.from != "n2" || m.State.Cluster != 0xc || m.State.Format != core.FormatParts || w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"merged":true`) {
+	if !ok || b.from != "n2" || m.State.Cluster != 0xc || m.State.Format != core.FormatOldest || w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"merged":true`) {
 		t.Fatalf("asked %#v of %s; status %d: %.200s", b.message, b.from, w.Code, w.Body)
 	}
 	if !strings.Contains(w.Body.String(), `"heartbeat":18`) {

@@ -24,11 +24,9 @@ type stagedCluster struct {
 	noPeers
 	status atomic.Pointer[core.ClusterStatus]
 	offer  atomic.Pointer[core.RedisOffer]
-	agreed atomic.Uint32
 }
 
 func (c *stagedCluster) Status() core.ClusterStatus { return *c.status.Load() }
-func (c *stagedCluster) Agreed() core.Format        { return core.Format(c.agreed.Load()) }
 func (*stagedCluster) Mono() time.Duration          { return 0 }
 func (*stagedCluster) Process()                     {}
 
@@ -145,7 +143,6 @@ func TestQuestionAtARestartedPeerCountsOnlyForOlderConnections(t *testing.T) {
 
 func TestEventsAmongOtherChannelsCountAsUseOfSentinel(t *testing.T) {
 	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
-		c.agreed.Store(uint32(core.FormatNewest))
 		connect()("SUBSCRIBE", "news", "+switch-master")
 		if !c.offer.Load().SentinelUsed {
 			t.Error("the node does not know that it must announce switches")
@@ -153,22 +150,19 @@ func TestEventsAmongOtherChannelsCountAsUseOfSentinel(t *testing.T) {
 	})
 }
 
-func TestLargeMessagesNeedTheirFormat(t *testing.T) {
-	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+func TestSizeLimitOfMessages(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, _ *stagedCluster, connect func() exchange) {
 		send := connect()
 		for _, test := range []struct {
-			agreed  core.Format
 			command string
 			size    int
 			want    string
 		}{
-			{core.FormatPublishedParts - 1, "PUBLISH", pubsub.PartBytes, ":0"},
-			{core.FormatPublishedParts - 1, "PUBLISH", pubsub.PartBytes + 1, "-" + errNoParts},
-			{core.FormatPublishedParts, "PUBLISH", core.MaxPublicationData, ":0"},
-			{core.FormatPublishedParts, "PUBLISH", core.MaxPublicationData + 1, "-ERR a message can have 2 MiB"},
-			{core.FormatPublishedParts, "SET", pubsub.PartBytes, "-ERR an argument has"},
+			{"PUBLISH", pubsub.PartBytes, ":0"},
+			{"PUBLISH", core.MaxPublicationData, ":0"},
+			{"PUBLISH", core.MaxPublicationData + 1, "-ERR a message can have 2 MiB"},
+			{"SET", pubsub.PartBytes, "-ERR an argument has"},
 		} {
-			c.agreed.Store(uint32(test.agreed))
 			if got := send(test.command, "news", strings.Repeat("x", test.size)); !strings.HasPrefix(got, test.want) {
 				t.Errorf("%+v: got %s", test, got)
 			}

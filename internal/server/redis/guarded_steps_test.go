@@ -79,19 +79,3 @@ func TestTooLargeReceiptIsRefusedWithoutARequest(t *testing.T) {
 		b.ask("EXEC", "-ERR the names of the keys of a transaction or script can have at most 512 KiB")
 	})
 }
-
-func TestLargeTransactionBesideAnOlderRelease(t *testing.T) {
-	withStepper(t, func(b *stepper) {
-		const keys = core.SmallTransactionKeys + 1
-		b.ask("SELECT 1", "+OK")
-		b.send("MSETNX " + strings.Join(each("%d v", 1, keys), " "))
-		b.wantWaiting(keys)
-		for range keys {
-			b.answerNext(core.NotExecuted(core.CodeUnsupported))
-		}
-		b.wantReply("-ERR a transaction or script can use at most 128 keys while a member runs release 0.6")
-		if refusals := b.server.Refusals(); len(refusals) != 1 {
-			t.Errorf("the node counts the refusals %v", refusals)
-		}
-	})
-}

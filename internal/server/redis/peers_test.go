@@ -12,7 +12,6 @@ type noPeers struct{}
 
 func (noPeers) Broadcast(*core.Published) {}
 func (noPeers) Mono() time.Duration       { return 0 }
-func (noPeers) Agreed() core.Format       { return core.FormatNewest }
 
 func (noPeers) NextPublished(ctx context.Context) *core.Envelope {
 	<-ctx.Done()

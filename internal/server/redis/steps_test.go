@@ -35,7 +35,7 @@ type stepper struct {
 func (*stepper) Process() {}
 
 func (*stepper) Status() (s core.ClusterStatus) {
-	s.Decisions.Format, s.Serving = uint32(core.FormatTypes), true
+	s.Serving = true
 	return s
 }
 
