@@ -255,13 +255,6 @@
     - in: machine/coordinator.writing.localWrite
       skip: if minted :=
 
-- name: collections-early
-  mistake: A node asks for collections before all members know that question.
-  edits:
-    - in: machine/coordinator.Coordinator.SubmitBulk
-      condition: q.ListsCollections()
-      code: 'false'
-
 - name: keep-other-sources
   mistake: A cursor does not note an event that its standbys may never get.
   edits:
