@@ -203,7 +203,6 @@ func TestEventsStayAtTheirNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		event := core.Publication{Channel: []byte("+switch-master"), Data: []byte("a")}
-		n.arriving <- &core.Envelope{From: "n2", Start: 1, Msg: &core.Published{Messages: []core.Publication{event}}}
 		n.deliver(1, 9, 0, "") // a gap
 		b.Announce(event)
 		synctest.Wait()
