@@ -56,7 +56,7 @@ type Status struct {
 	Room            Room          // free space, and the limits below which it is low and full; zero if it is not measured
 	TLS             TLSStatus     // zero without TLS
 	// Replication has the lag to and from each other datacentre with its own copies. It is empty without
-	// anti-entropy, and until an upgrade from release 0.4 is complete.
+	// anti-entropy.
 	Replication []Replication
 	Drain       Drain // zero unless this node's datacentre is leaving
 	// Caches has the databases with a size limit at this node.
@@ -184,8 +184,7 @@ type Forgetting struct {
 	// BlockedBy is the member that blocks the removal: it does not answer, or has another list of members. It is
 	// empty if no member does.
 	BlockedBy string
-	// Paused says why no key is removed: upgrade (until all members run the new release) or layout (until its change
-	// ends).
+	// Paused is layout while a layout change pauses the removal.
 	Paused string
 	// BlockedSince is when BlockedBy began to block the removal.
 	BlockedSince time.Time
@@ -245,8 +244,8 @@ type TLSStatus struct {
 // CacheStatus describes a database with a size limit at one node.
 type CacheStatus struct {
 	Database int // 2 to 15
-	// State is active, counting (the size is still too low), catching_up (the node evicts only in the partitions that
-	// it has compared) or upgrading (nothing is evicted until the upgrade from release 0.7 or earlier is complete).
+	// State is active, counting (the size is still too low) or catching_up (the node evicts only in the partitions
+	// that it has compared).
 	State        string
 	Bytes        uint64 // of the keys and values that the node stores
 	LimitBytes   uint64 // from Config.CacheLimit
@@ -272,7 +271,7 @@ type ClientCertificate struct {
 type RedisRefusal struct {
 	Command  string // its name, or "other"
 	Reason   string // such as needs_guarded_keys or undeclared_key
-	Helps    string // database, setting, upgrade or nothing
+	Helps    string // database, setting or nothing
 	Advice   string // a human-readable reason and remedy
 	Count    uint64
 	Last     time.Time // the time of the latest refusal

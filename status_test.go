@@ -66,8 +66,8 @@ func TestStatusShowsTheRoom(t *testing.T) {
 }
 
 func TestStatusShowsOverdueKeys(t *testing.T) {
-	st := core.ClusterStatus{Removal: core.Removal{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForUpgrade}}
-	if got := publicStatus(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "upgrade" {
+	st := core.ClusterStatus{Removal: core.Removal{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForLayout}}
+	if got := publicStatus(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "layout" {
 		t.Errorf("%+v", got)
 	}
 }

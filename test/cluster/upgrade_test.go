@@ -371,10 +371,29 @@ func TestUpgradeAgreement(t *testing.T) {
 		u.end(1, false) // not a node with pebble, whose directory could have a newer format too
 		wantMessage(t, u.refusal(1, old), "this release is too old for the cluster")
 		u.start(1, present)
-		wantMessage(t, u.refusal(len(u.all), old), "too old")
+		u.wantRefusedJoiner(old)
 		u.settle()
 	})
 	u.checkClients()
+}
+
+// wantRefusedJoiner starts a new node with an older program. The members must refuse it, and its status must say why.
+func (u *upgrade) wantRefusedJoiner(old program) {
+	u.t.Helper()
+	i := len(u.all)
+	p := newProcess(u.t, fmt.Sprint("n", i+1), u.dirs[i], u.nodeArgs(i)...)
+	p.Program = old.path
+	if err := p.Start(u.t.Context(), firstAddr(i)); err != nil {
+		u.t.Fatal(err)
+	}
+	defer p.Close()
+	u.until(p.ID+" to be refused", func() error {
+		s, err := p.status()
+		if err != nil {
+			return err
+		}
+		return unless(strings.Contains(s.WaitsFor, "too old"), "it waits for %q", s.WaitsFor)
+	})
 }
 
 // awaitAgreement waits until each node has logged that the members have agreed on a newer format.

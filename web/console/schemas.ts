@@ -611,7 +611,7 @@ export interface components {
             disk?: components["schemas"]["Disk"];
             /** @description absent without TLS. */
             tls?: components["schemas"]["TLS"];
-            /** @description the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and until an upgrade from release 0.4 is complete. */
+            /** @description the lag to and from each other datacentre with its own copies. It is absent without anti-entropy. */
             replication?: components["schemas"]["Replication"][];
             /** @description absent unless this node's datacentre is leaving. */
             drain?: components["schemas"]["Drain"];
@@ -1302,7 +1302,7 @@ export interface components {
             blocked_by?: components["schemas"]["Blocker"];
             /** @description the oldest deleted or expired key that should already be removed: on this node, or with all=true in the cluster. It is absent if there is none. */
             overdue?: components["schemas"]["Overdue"];
-            /** @description says why no key is removed: upgrade (until all members run the new release) or layout (until its change ends). */
+            /** @description layout while a layout change pauses the removal. */
             paused?: string;
         };
         /** @description Says how much background work runs on the node. */
@@ -1392,7 +1392,7 @@ export interface components {
         Cache: {
             /** @description 2 to 15. */
             database: number;
-            /** @description active, counting (the size is still too low), catching_up (the node evicts only in the partitions that it has compared) or upgrading (nothing is evicted until the upgrade from release 0.7 or earlier is complete). */
+            /** @description active, counting (the size is still too low) or catching_up (the node evicts only in the partitions that it has compared). */
             state: string;
             /**
              * Format: int64
@@ -1450,7 +1450,7 @@ export interface components {
             command: string;
             /** @description such as needs_guarded_keys or undeclared_key. */
             reason: string;
-            /** @description database, setting, upgrade or nothing. */
+            /** @description database, setting or nothing. */
             helps: string;
             /** @description a human-readable reason and remedy. */
             advice: string;
@@ -1623,7 +1623,7 @@ export interface components {
         };
         /** @description What only a node itself knows. It has no list of members, so that an overview grows only in proportion to the cluster. */
         Report: {
-            /** @description of its program; older releases do not say it. */
+            /** @description of its program. */
             release?: string;
             /**
              * Format: int64

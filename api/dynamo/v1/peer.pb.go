@@ -604,15 +604,14 @@ type Batch struct {
 	// Cluster is the cluster ID of the sender, or 0 before it has one.
 	Cluster   uint64      `protobuf:"fixed64,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Envelopes []*Envelope `protobuf:"bytes,4,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
-	// Format is the newest format that the sender of a hello reads. Format 2 added parts. 0 means
-	// format 1.
+	// Format is the newest format that the sender of a hello reads.
 	Format uint32 `protobuf:"varint,5,opt,name=format,proto3" json:"format,omitempty"`
-	// Part is sent without envelopes, and only to a node whose hello has format 2 or later.
+	// Part is sent without envelopes.
 	Part *Part `protobuf:"bytes,6,opt,name=part,proto3" json:"part,omitempty"`
 	// Answer is sent alone, in the direction of the hello.
 	Answer *PartAnswer `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`
 	// Instance names the sender's data directory. Nodes refuse the messages of one that was removed
-	// from the cluster. 0 comes from a node that reads only format 2.
+	// from the cluster.
 	Instance      uint64 `protobuf:"fixed64,8,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1805,7 +1804,7 @@ func (*Envelope_ScriptAsk) isEnvelope_Message() {}
 
 func (*Envelope_ScriptReply) isEnvelope_Message() {}
 
-// Published carries the messages that clients of Redis have published at the sender. It needs format 17, and has no reply.
+// Published carries the messages that clients of Redis have published at the sender. It has no reply.
 type Published struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Before is the number of messages that the sender's process has sent before these.
@@ -1815,7 +1814,7 @@ type Published struct {
 	// Messages has a channel and the data for each message. Each of these begins with its length as a varint.
 	Messages []byte `protobuf:"bytes,3,opt,name=messages,proto3" json:"messages,omitempty"`
 	// A large message is sent in parts, each alone in a Published, and each counted as a message. Offset is the number of bytes
-	// in the earlier parts, and more says that another part follows. Both need format 19.
+	// in the earlier parts, and more says that another part follows.
 	Offset        uint32 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	More          bool   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1887,7 +1886,7 @@ func (x *Published) GetMore() bool {
 	return false
 }
 
-// ScriptAsk asks for a Redis script in the receiver's own cache. It needs format 21.
+// ScriptAsk asks for a Redis script in the receiver's own cache.
 type ScriptAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sha is the SHA-1 of the source, in 20 bytes.
@@ -2079,7 +2078,7 @@ type Follow struct {
 	// Root, unless it is empty, asks whether the receiver has the same rows as the node that has sent it with next_end.
 	Root    []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
 	NextEnd int64  `protobuf:"fixed64,8,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
-	// The other fields need format 15. Reached is a higher number of the run, up to which the receiver must have all changes.
+	// Reached is a higher number of the run, up to which the receiver must have all changes.
 	Reached uint64 `protobuf:"varint,9,opt,name=reached,proto3" json:"reached,omitempty"`
 	// Keys has sort keys. Without a survey, the answer has only the first of these rows, changed or not.
 	Keys [][]byte `protobuf:"bytes,10,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -2759,7 +2758,7 @@ func (x *TreeDiffer) GetElsewhere() []uint32 {
 }
 
 // Barrier asks a shard to do a step of a barrier from the sender's site to another one. The envelope's partition is the index
-// of the shard. It needs format 15.
+// of the shard.
 type Barrier struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Target  string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`     // name of the site
@@ -2922,7 +2921,7 @@ func (x *BarrierReply) GetCancelled() bool {
 	return false
 }
 
-// CellsAsk asks for the cells of some leaves of the partition's hash tree. It needs format 12.
+// CellsAsk asks for the cells of some leaves of the partition's hash tree.
 type CellsAsk struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Leaves []uint32               `protobuf:"varint,1,rep,packed,name=leaves,proto3" json:"leaves,omitempty"`
@@ -3038,7 +3037,7 @@ type BucketAsk struct {
 	// After is the key after which to continue, or empty for the first keys.
 	After []byte `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// Spans has the first and the last offset of each span. An offset is the first 32 bits of a position
-	// within the partition. It needs format 12.
+	// within the partition.
 	Spans         []uint32 `protobuf:"varint,3,rep,packed,name=spans,proto3" json:"spans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3101,7 +3100,7 @@ type BucketReply struct {
 	Keys  []*KeyHash             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// More says that there are keys after the last one.
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	// Pause is how long a former owner should wait before its next request, in nanoseconds. Senders of format 12 set it.
+	// Pause is how long a former owner should wait before its next request, in nanoseconds.
 	Pause         int64 `protobuf:"varint,3,opt,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3220,7 +3219,7 @@ type Apply struct {
 	// replica's set from before the merge.
 	Compare bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
 	// Whole is 0 unless the set has only the difference that a write has made. Then it is the digest of the whole set, which the
-	// receiver's merge must have. It needs format 16.
+	// receiver's merge must have.
 	Whole uint64 `protobuf:"fixed64,4,opt,name=whole,proto3" json:"whole,omitempty"`
 	// The summary of a large set or map, in place of set. Since version 18.
 	Summary       []byte `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
@@ -3454,7 +3453,7 @@ type Read struct {
 	Hints bool `protobuf:"varint,2,opt,name=hints,proto3" json:"hints,omitempty"`
 	// Write_id asks whether a version of this write was replaced lately. It has 16 bytes or is empty.
 	WriteId []byte `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
-	// Known is the digest of a large set that the sender has, or 0. It needs format 12.
+	// Known is the digest of a large set that the sender has, or 0.
 	Known uint64 `protobuf:"fixed64,4,opt,name=known,proto3" json:"known,omitempty"`
 	// The hashes of some fields. The answer may be an excerpt for them. Since version 18.
 	Names []uint64 `protobuf:"fixed64,5,rep,packed,name=names,proto3" json:"names,omitempty"`
@@ -3667,8 +3666,7 @@ type Forward struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Start is the start nonce of the receiver's process.
 	Start uint64 `protobuf:"fixed64,1,opt,name=start,proto3" json:"start,omitempty"`
-	// Limit is the wall time after which the write must not be executed, in nanoseconds since the
-	// Unix epoch. Receivers that know begin_by use it only if that is 0.
+	// Limit is ignored. Release 0.9 still sends it.
 	Limit int64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Timeout is the time that the receiver has for the write, in nanoseconds since it received the
 	// message.
@@ -3869,11 +3867,10 @@ type Pull struct {
 	// After is the key after which to continue, or empty for the first keys.
 	After []byte `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	// Known has hashes of the keys that the sender has after that key, up to until or to the end,
-	// each with its sibling set. The receiver leaves these sets out of its reply. One that reads only
-	// format 2 sends all of them.
+	// each with its sibling set. The receiver leaves these sets out of its reply.
 	Known []uint64 `protobuf:"fixed64,4,rep,packed,name=known,proto3" json:"known,omitempty"`
 	Until []byte   `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
-	// Hints asks any member for its hints instead of its replicas. It needs format 9.
+	// Hints asks any member for its hints instead of its replicas.
 	Hints bool `protobuf:"varint,6,opt,name=hints,proto3" json:"hints,omitempty"`
 	// Root is the same as in List. If the receiver has the same root, its reply is the last chunk, and empty.
 	Root          []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
@@ -4051,7 +4048,7 @@ func (x *PullReply) GetKept() bool {
 	return false
 }
 
-// Slice asks an owner to store restored keys of a partition, in the order of the store. It needs format 13. Reply: Applied.
+// Slice asks an owner to store restored keys of a partition, in the order of the store. Reply: Applied.
 type Slice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Items         []*Item                `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
@@ -4168,7 +4165,6 @@ type List struct {
 	// Rows asks for a range of rows in its order, in place of after and prefix.
 	Rows *RowRange `protobuf:"bytes,8,opt,name=rows,proto3" json:"rows,omitempty"`
 	// Collections asks for the last row of each collection whose name has the prefix, behind the collection of the row in after.
-	// It needs format 15.
 	Collections   bool `protobuf:"varint,9,opt,name=collections,proto3" json:"collections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4359,7 +4355,6 @@ func (x *Listed) GetPause() int64 {
 }
 
 // Track asks a holder of the envelope's partition to note which keys change during a removal round.
-// It needs format 15.
 type Track struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Round is a new number for each round, and the seed of its filters.
@@ -4520,7 +4515,7 @@ type Confirm struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Round and members are those of the Track.
 	Round uint64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
-	// Again is set only by nodes before format 15, whose requests are refused.
+	// Again is not used.
 	Again         bool         `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`
 	Members       uint64       `protobuf:"fixed64,3,opt,name=members,proto3" json:"members,omitempty"`
 	Keys          []*KeyDigest `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -4793,7 +4788,7 @@ func (x *Forgotten) GetExcept() []uint32 {
 }
 
 // Propose asks a node to run a client's request in its next round for a guarded key. It may be
-// repeated, also to other nodes. This message and those up to Scanned need format 8.
+// repeated, also to other nodes.
 type Propose struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Database uint32                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
@@ -4808,9 +4803,9 @@ type Propose struct {
 	// clock of the receiver's process start. 0 means that there is no limit.
 	Start   uint64 `protobuf:"fixed64,6,opt,name=start,proto3" json:"start,omitempty"`
 	BeginBy uint64 `protobuf:"varint,7,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
-	// Step is present if the request is part of a transaction. It needs format 17.
+	// Step is present if the request is part of a transaction.
 	Step *ProposedStep `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`
-	// Peeks says that a read does not count as a use of the key in a cache. It needs format 21.
+	// Peeks says that a read does not count as a use of the key in a cache.
 	Peeks         bool `protobuf:"varint,9,opt,name=peeks,proto3" json:"peeks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4927,7 +4922,7 @@ type ProposedStep struct {
 	LastStamp uint64 `protobuf:"varint,7,opt,name=last_stamp,json=lastStamp,proto3" json:"last_stamp,omitempty"`
 	// Held has the other keys of a commit.
 	Held [][]byte `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
-	// Large says that the attempt has more than 128 keys. It needs format 19.
+	// Large says that the attempt has more than 128 keys.
 	Large         bool `protobuf:"varint,9,opt,name=large,proto3" json:"large,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5123,7 +5118,6 @@ type ProposedValue struct {
 	// Stamp is set in the result of a step.
 	Stamp uint64 `protobuf:"varint,7,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
-	// It needs format 17.
 	Time          int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5226,7 +5220,6 @@ type Proposed struct {
 	Start uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
 	Clock uint64 `protobuf:"varint,5,opt,name=clock,proto3" json:"clock,omitempty"`
 	// Delay is how many nanoseconds the client's reply should wait, because writers outrun eviction.
-	// It needs format 20.
 	Delay         uint64 `protobuf:"varint,6,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5305,7 +5298,7 @@ func (x *Proposed) GetDelay() uint64 {
 }
 
 // Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a
-// large value. It needs format 21.
+// large value.
 type Postponed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bytes         uint32                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -5418,10 +5411,10 @@ type Prepare struct {
 	Cleans bool `protobuf:"varint,6,opt,name=cleans,proto3" json:"cleans,omitempty"`
 	// Peeks says that the read is only for requests that do not count as a use of the key.
 	Peeks bool `protobuf:"varint,7,opt,name=peeks,proto3" json:"peeks,omitempty"`
-	// Known is the ballot of a state that the sender has, and that the answer omits. From format 21 on.
+	// Known is the ballot of a state that the sender has, and that the answer omits.
 	Known uint64 `protobuf:"varint,8,opt,name=known,proto3" json:"known,omitempty"`
 	// Only_use says that the sender has read the key of a cache without this owner, which only counts
-	// the use, and does not answer. From format 21 on.
+	// the use, and does not answer.
 	OnlyUse       bool `protobuf:"varint,9,opt,name=only_use,json=onlyUse,proto3" json:"only_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5536,7 +5529,7 @@ type Prepared struct {
 	Age uint64 `protobuf:"varint,6,opt,name=age,proto3" json:"age,omitempty"`
 	// Lived is the age of the value at this owner in nanoseconds, if the value has a time to live.
 	Lived uint64 `protobuf:"varint,7,opt,name=lived,proto3" json:"lived,omitempty"`
-	// Full says that the owner has no space for a larger value. From format 19 on.
+	// Full says that the owner has no space for a larger value.
 	Full          bool `protobuf:"varint,8,opt,name=full,proto3" json:"full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5639,16 +5632,16 @@ type Accept struct {
 	// Lived is the age of the value, for an owner that lacks it.
 	Lived uint64 `protobuf:"varint,6,opt,name=lived,proto3" json:"lived,omitempty"`
 	// Uses_reserve says that a client's request has no majority without a full disk, which then
-	// stores the state in its reserve. From format 19 on.
+	// stores the state in its reserve.
 	UsesReserve bool `protobuf:"varint,7,opt,name=uses_reserve,json=usesReserve,proto3" json:"uses_reserve,omitempty"`
 	// First is 0 except in a short round, which also asks for the promise of the ballots from first on.
 	// Its state follows from the one with the ballot base, whose value has expired at the sender if
-	// expired is set. From format 21 on.
+	// expired is set.
 	First   uint64 `protobuf:"varint,8,opt,name=first,proto3" json:"first,omitempty"`
 	Base    uint64 `protobuf:"varint,9,opt,name=base,proto3" json:"base,omitempty"`
 	Expired bool   `protobuf:"varint,10,opt,name=expired,proto3" json:"expired,omitempty"`
 	// Data_of, unless it is 0, says that state lacks its data. That is the data of the write which the
-	// receiver's process data_start has forwarded with this request ID. It needs format 21.
+	// receiver's process data_start has forwarded with this request ID.
 	DataOf        uint64 `protobuf:"fixed64,11,opt,name=data_of,json=dataOf,proto3" json:"data_of,omitempty"`
 	DataStart     uint64 `protobuf:"fixed64,12,opt,name=data_start,json=dataStart,proto3" json:"data_start,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5923,7 +5916,7 @@ type Scan struct {
 	Data   bool   `protobuf:"varint,6,opt,name=data,proto3" json:"data,omitempty"`
 	Keys   uint32 `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`
 	Bytes  uint32 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Spans limits the scan to parts of the partition, as in BucketAsk. It needs format 20.
+	// Spans limits the scan to parts of the partition, as in BucketAsk.
 	Spans []uint32 `protobuf:"varint,9,rep,packed,name=spans,proto3" json:"spans,omitempty"`
 	// Parts asks for the hash tree's sums over so many equal parts of each span, instead of states.
 	Parts         uint32 `protobuf:"varint,10,opt,name=parts,proto3" json:"parts,omitempty"`
@@ -6129,7 +6122,7 @@ type AcceptedState struct {
 	// Lived is the same as in Prepared.
 	Lived uint64 `protobuf:"varint,5,opt,name=lived,proto3" json:"lived,omitempty"`
 	// Pending says that the owner has promised a higher ballot. The ballot is 0 if it has accepted
-	// nothing yet. From format 19 on.
+	// nothing yet.
 	Pending       bool `protobuf:"varint,6,opt,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6604,7 +6597,7 @@ type GossipState struct {
 	Vouches bool `protobuf:"varint,28,opt,name=vouches,proto3" json:"vouches,omitempty"`
 	// Voted is the highest number of a vote of the receiver that the sender knows, or 0.
 	Voted uint64 `protobuf:"fixed64,24,opt,name=voted,proto3" json:"voted,omitempty"`
-	// Format is the newest format that the sender reads. 0 means format 1.
+	// Format is the newest format that the sender reads. Release 0.1 sends 0.
 	Format uint32 `protobuf:"varint,16,opt,name=format,proto3" json:"format,omitempty"`
 	// Buckets, chunk and versions are the digest. Buckets is the total number of buckets, chunk has
 	// the buckets in this message, and versions, in a reply, has the record versions of the buckets
@@ -6619,15 +6612,14 @@ type GossipState struct {
 	Decided   uint64 `protobuf:"varint,17,opt,name=decided,proto3" json:"decided,omitempty"`
 	Decisions []byte `protobuf:"bytes,18,opt,name=decisions,proto3" json:"decisions,omitempty"`
 	// Line is the line of the sender's newest decision, in the encoding of package decision. It is empty for the line
-	// with which the cluster was formed. Format 19.
+	// with which the cluster was formed.
 	Line []byte `protobuf:"bytes,26,opt,name=line,proto3" json:"line,omitempty"`
 	// Expect is the number of nodes that form a cluster together, in a message of a node that has no
 	// cluster and was started so. The members are then other such nodes.
 	Expect uint32 `protobuf:"varint,19,opt,name=expect,proto3" json:"expect,omitempty"`
 	// Refusal says why the receiver cannot join the sender's cluster.
 	Refusal string `protobuf:"bytes,20,opt,name=refusal,proto3" json:"refusal,omitempty"`
-	// Wall is the sender's wall clock when it sent the message, in nanoseconds since 1970. 0 comes from
-	// a node that reads only format 3.
+	// Wall is the sender's wall clock when it sent the message, in nanoseconds since 1970.
 	Wall int64 `protobuf:"fixed64,21,opt,name=wall,proto3" json:"wall,omitempty"`
 	// Site is the datacentre whose layouts and decisions the message has, in a divided cluster. It is empty for
 	// the first site.
@@ -7652,9 +7644,9 @@ type Result struct {
 	Context []byte `protobuf:"bytes,6,opt,name=context,proto3" json:"context,omitempty"`
 	// Number is the result of an update.
 	Number int64 `protobuf:"zigzag64,7,opt,name=number,proto3" json:"number,omitempty"`
-	// Found is the snapshot of the key before a transaction. It needs format 15.
+	// Found is the snapshot of the key before a transaction.
 	Found []byte `protobuf:"bytes,8,opt,name=found,proto3" json:"found,omitempty"`
-	// Found_at is the owner's clock then, in nanoseconds since 1970. It needs format 17.
+	// Found_at is the owner's clock then, in nanoseconds since 1970.
 	FoundAt       int64 `protobuf:"fixed64,9,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

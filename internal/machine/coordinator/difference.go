@@ -17,8 +17,8 @@ const (
 	// contendedFor is how long after a write of another node a change is sent as a whole. It is many times the duration of a write.
 	contendedFor = 50 * time.Millisecond
 
-	// LargeSetBytes is the size above which the whole set costs more than a refused difference.
-	LargeSetBytes = 4 << 10
+	// largeSetBytes is the size above which the whole set costs more than a refused difference.
+	largeSetBytes = 4 << 10
 )
 
 // replication is what a write sends to other owners.
@@ -51,7 +51,7 @@ func (r *request) replicationOf(now core.Now, res *core.LocalResult) replication
 	if r.Update == nil || size < cmp.Or(r.c.config.DigestBytes, digestBytes) {
 		return whole
 	}
-	isLarge := size > LargeSetBytes
+	isLarge := size > largeSetBytes
 	if !isLarge && (r.Update.IsTransaction() || r.hasOtherWriters(now, res.Previous)) {
 		return whole
 	}

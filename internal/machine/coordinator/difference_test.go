@@ -42,7 +42,7 @@ func changeLarge(t *testing.T) (version.Siblings, *core.Apply) {
 	b := newBench(t, "a", 3)
 	members := &types.Update{Type: types.Set}
 	for i := range 8 {
-		members.Changes = append(members.Changes, types.Change{Action: types.Put, Field: bytes.Repeat([]byte{byte(i)}, LargeSetBytes/8)})
+		members.Changes = append(members.Changes, types.Change{Action: types.Put, Field: bytes.Repeat([]byte{byte(i)}, largeSetBytes/8)})
 	}
 	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	stored, _ := members.Apply(version.Siblings{}, types.Stamp{Actor: actor, Wall: int64(b.now.Wall)})

@@ -222,8 +222,8 @@ func (s *state) format() uint64 {
 	return formatVersion
 }
 
-// NeedsTransactions reports whether an encoded state has the part that appendTransactions writes.
-func NeedsTransactions(encoded []byte) bool {
+// hasTransactionPart reports whether an encoded state has the part that appendTransactions writes.
+func hasTransactionPart(encoded []byte) bool {
 	return len(encoded) > 0 && encoded[0] == formatTransactions
 }
 
@@ -251,7 +251,7 @@ func decodeState(b []byte) (s state, err error) {
 		}
 		s.senders = append(s.senders, from)
 	}
-	if NeedsTransactions(b) {
+	if hasTransactionPart(b) {
 		d.transactions(&s)
 	}
 	if d.Len() > 0 {

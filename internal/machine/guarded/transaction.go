@@ -138,23 +138,11 @@ func (s *state) needsWallClock() bool {
 
 // holdIn returns the hold in an encoded state that was checked before, or nil.
 func holdIn(encoded []byte) *hold {
-	if !NeedsTransactions(encoded) {
+	if !hasTransactionPart(encoded) {
 		return nil
 	}
 	s, _ := decodeState(encoded)
 	return s.hold
-}
-
-// HasLargeTransaction reports whether an encoded state has a hold or a receipt of a large transaction.
-func HasLargeTransaction(encoded []byte) bool {
-	if !NeedsTransactions(encoded) {
-		return false
-	}
-	s, _ := decodeState(encoded)
-	if s.hold != nil && s.hold.large {
-		return true
-	}
-	return slices.ContainsFunc(s.receipts, func(r receipt) bool { return len(r.held) >= core.SmallTransactionKeys })
 }
 
 // appendTransactions appends the stamp, the time of scripts, the time for which an abort is kept, the receipts and the hold. The

@@ -98,12 +98,11 @@ const (
 	CacheActive     CacheState = iota
 	CacheCounting              // some partitions are not indexed yet, so the sizes are too low
 	CacheCatchingUp            // the node may have missed writes, and evicts only in the partitions that it has compared
-	CacheUpgrading             // no shard reports this state
 )
 
 // String returns the name of the state, as in the status.
 func (s CacheState) String() string {
-	return [...]string{"active", "counting", "catching_up", "upgrading"}[s]
+	return [...]string{"active", "counting", "catching_up"}[s]
 }
 
 // CacheObstacle says why a node does not keep the limit of a cache. If there are several, the highest one counts.

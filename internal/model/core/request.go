@@ -161,8 +161,6 @@ type Result struct {
 	Outcome Outcome // of a write
 	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
 	Contended bool
-	// LargeValue says that the reason for CodeUnsupported is a guarded value above SmallGuardedBytes.
-	LargeValue bool
 	// Acknowledged and Required are the votes that the request got and needed. If two
 	// layouts are live, they are those of the layout that lacked the most votes. A request that has
 	// succeeded with fewer than it needs had a reduced quorum.

@@ -59,7 +59,7 @@ func canDecide(st *core.ClusterStatus, forced []id.Node) bool {
 		return false
 	}
 	base := st.Decisions
-	if base.Number == 0 { // the cluster comes from an older release, and the members of its layout vote
+	if base.Number == 0 { // the disks come from release 0.1, and the members of its layout vote
 		for i := range st.Members {
 			if m := &st.Members[i]; st.Layouts.HasPartitions(m.ID) {
 				base.Voters = append(slices.Clip(base.Voters), m.Disk())

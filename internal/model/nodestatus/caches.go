@@ -12,8 +12,7 @@ import (
 // Cache describes a database with a size limit at one node.
 type Cache struct {
 	Database int `json:"database"` // 2 to 15
-	// State is active, counting (the size is still too low), catching_up (the node evicts only in the partitions that it has compared) or upgrading (nothing is
-	// evicted until the upgrade from release 0.7 or earlier is complete).
+	// State is active, counting (the size is still too low) or catching_up (the node evicts only in the partitions that it has compared).
 	State        string `json:"state"`
 	Bytes        uint64 `json:"bytes"`         // of the keys and values that the node stores
 	LimitBytes   uint64 `json:"limit_bytes"`   // from --cache-limit
@@ -54,7 +53,6 @@ func (n *noteList) addCaches(st *Status) {
 		describeByValue(st.DifferentCacheLimits))
 	hasDeadOwner := slices.ContainsFunc(st.Members, func(m Member) bool { return m.Status == "dead" && m.Partitions > 0 })
 	for _, c := range st.Caches {
-		n.when(c.State == core.CacheUpgrading.String(), "the limit of database %d does not apply until the upgrade of all nodes is complete", c.Database)
 		n.when(c.State == core.CacheCounting.String(), "this node is still measuring the size of database %d", c.Database)
 		n.when(c.AllowedBytes < c.LimitBytes, "this node limits database %d to %s, because its disk is low on space", c.Database, space.Size(c.AllowedBytes))
 		n.when(c.WriteDelay >= 1, "writes to database %d are slowed down by %.0f ms, because they outrun eviction", c.Database, c.WriteDelay)

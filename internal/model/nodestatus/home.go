@@ -16,7 +16,7 @@ func (st *Status) Home() (name string) {
 		}
 	}
 	hasQuorumEach := st.Availability != nil && st.Availability.Each != nil
-	exceedsLayout := owned > st.Layout.Partitions*st.Layout.Replicas // for older releases, and nodes that do not serve
+	exceedsLayout := owned > st.Layout.Partitions*st.Layout.Replicas // for nodes that do not serve
 	if !hasQuorumEach && !exceedsLayout {
 		return ""
 	}

@@ -69,8 +69,7 @@ type Status struct {
 	Room              Room        `json:"room,omitzero"`            // free space, and the limits below which it is low and full; absent if it is not measured
 	Disk              Disk        `json:"disk,omitzero" public:"-"` // absent if the node has neither read nor synced lately
 	TLS               TLS         `json:"tls,omitzero"`             // absent without TLS
-	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and
-	// until an upgrade from release 0.4 is complete.
+	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy.
 	Replication []Replication `json:"replication,omitempty"`
 	Drain       *Drain        `json:"drain,omitempty"` // absent unless this node's datacentre is leaving
 	// Caches has the databases with a size limit at this node.
@@ -236,7 +235,7 @@ type Forgetting struct {
 	// Overdue is the oldest deleted or expired key that should already be removed: on this node, or with all=true in the
 	// cluster. It is absent if there is none.
 	Overdue Overdue `json:"overdue,omitzero" public:"-"`
-	// Paused says why no key is removed: upgrade (until all members run the new release) or layout (until its change ends).
+	// Paused is layout while a layout change pauses the removal.
 	Paused string `json:"paused,omitempty"`
 }
 

@@ -26,7 +26,7 @@ import (
 // maxIncrement limits the increments, so that no sum of a run overflows.
 const maxIncrement = 1 << 40
 
-// largeField is the size of the fields of large sets and maps, which soon exceed coordinator.LargeSetBytes.
+// largeField is the size of the fields of large sets and maps, which soon exceed the coordinator's largeSetBytes.
 const largeField = 2 << 10
 
 // TypeStats counts what happened to counters, sets and maps.

@@ -12,11 +12,13 @@ import (
 // unless everything that relied on it keeps working.
 func IntendedChanges() map[string]string {
 	return map[string]string{
-		"dynamo serve --transport string = grpc": "the transport tcp uses gRPC for nodes that do not support frames",
+		"dynamo serve --transport string = grpc": "each node receives with all transports",
 
 		"dynamo serve --tombstone-interval duration = 1h0m0s": "a search reads only the keys that are due, and costs less than one an hour did",
 
 		"dynamo serve --admission-bytes-per-second int = 33554432": "the rate begins there, and rises only while requests stay fast",
+
+		`dynamo_forgetting_paused{reason="upgrade"}`: "no upgrade pauses the removal any more, so the series would always be 0",
 
 		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
 		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",

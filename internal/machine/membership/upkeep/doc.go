@@ -10,5 +10,5 @@
 // The members decide which format each of them must read. From then on, programs that cannot
 // read it are refused. A new cluster begins with the newest format of its founder. An upgraded
 // cluster decides on a newer one when all members read it, dead ones included: after
-// trialPeriod, or with the first request that needs it.
+// trialPeriod.
 package upkeep

@@ -74,7 +74,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.ListOptions.Limit.Only", "Envelope.Msg.ListOptions.Limit.Borrows", // the receiver derives them
 			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
 			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
-			"Envelope.Msg.Result.Contended", "Envelope.Msg.Result.LargeValue",
+			"Envelope.Msg.Result.Contended",
 			"Envelope.Msg.Result.GuardedPage")
 		got, _, err := decodeAll(0, encode(0, e))
 		if err != nil {

@@ -56,7 +56,7 @@
   mistake: A node uses the layout that it has planned without a decision.
   edits:
     - in: machine/membership/layouts.Planner.begin
-      skip: if !allowed
+      skip: if !t.Decisions.AllowsPlan
 
 - name: plan-behind
   mistake: A node plans from a layout although it knows that reads have moved to a later one.
