@@ -82,22 +82,22 @@ func outcomeOf(op core.Op, o core.Outcome) Outcome {
 
 // failed returns the error of a result, or nil if it is a success. ctx is the caller's.
 func failed(ctx context.Context, op core.Op, r core.Result) *Error {
-	if r.Code == core.CodeOK {
+	if r.Code == contract.CodeOK {
 		return nil
 	}
 	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Outcome: outcomeOf(op, r.Outcome), Detail: rules.Explain(op, r)}
 	switch r.Code {
-	case core.CodeQuorum, core.CodeTimeout:
+	case contract.CodeQuorum, contract.CodeTimeout:
 		if !op.IsGuarded() { // their requests count no replicas
 			e.Cause = &QuorumError{Acknowledged: r.Acknowledged, Required: r.Required, Outcome: e.Outcome}
 		}
-	case core.CodeConditionFailed:
+	case contract.CodeConditionFailed:
 		e.Cause = &ConditionError{Version: r.Guarded.Version}
-	case core.CodeNotFound:
+	case contract.CodeNotFound:
 		e.Detail = "" // Kind says the same
 	default:
 	}
-	if r.Code == core.CodeTimeout && ctx.Err() != nil {
+	if r.Code == contract.CodeTimeout && ctx.Err() != nil {
 		e.Kind, e.Cause = endOf(ctx), errors.Join(ctx.Err(), e.Cause)
 	}
 	return e

@@ -6,35 +6,36 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 func TestResultsAsErrors(t *testing.T) {
 	tests := []struct {
-		code    core.Code
+		code    contract.Code
 		outcome core.Outcome
 		kind    error
 		want    Outcome
 		quorum  bool
 	}{
-		{core.CodeNotFound, 0, ErrKeyNotFound, NotWritten, false},
-		{core.CodeQuorum, core.NotWritten, ErrQuorum, NotWritten, true},
-		{core.CodeQuorum, core.Unknown, ErrQuorum, Unknown, true},
-		{core.CodeTimeout, core.Unknown, ErrTimeout, Unknown, true},
-		{core.CodeTimeout, core.NotWritten, ErrTimeout, NotWritten, true},
-		{core.CodeOverloaded, core.NotWritten, ErrOverloaded, NotWritten, false},
-		{core.CodeTooManySiblings, core.NotWritten, ErrTooManySiblings, NotWritten, false},
-		{core.CodeSetTooLarge, core.NotWritten, ErrTooManySiblings, NotWritten, false},
-		{core.CodeClockTooLong, core.NotWritten, ErrClockTooLong, NotWritten, false},
-		{core.CodeStorageFull, core.NotWritten, ErrStorageFull, NotWritten, false},
-		{core.CodeStorageFull, core.Unknown, ErrStorageFull, Unknown, false},
-		{core.CodeNotReady, core.NotWritten, ErrNotReady, NotWritten, false},
-		{core.CodeStopped, core.Unknown, ErrStopped, Unknown, false},
-		{core.CodeWrongClock, core.NotWritten, ErrNotReady, NotWritten, false},
-		{core.CodeUnsupported, core.NotWritten, ErrUnsupported, NotWritten, false},
-		{core.CodeStale, core.NotWritten, ErrStale, NotWritten, false},
-		{core.CodeWrongType, core.NotWritten, ErrWrongType, NotWritten, false},
-		{core.CodeNotNumber, core.NotWritten, ErrNotNumber, NotWritten, false},
+		{contract.CodeNotFound, 0, ErrKeyNotFound, NotWritten, false},
+		{contract.CodeQuorum, core.NotWritten, ErrQuorum, NotWritten, true},
+		{contract.CodeQuorum, core.Unknown, ErrQuorum, Unknown, true},
+		{contract.CodeTimeout, core.Unknown, ErrTimeout, Unknown, true},
+		{contract.CodeTimeout, core.NotWritten, ErrTimeout, NotWritten, true},
+		{contract.CodeOverloaded, core.NotWritten, ErrOverloaded, NotWritten, false},
+		{contract.CodeTooManySiblings, core.NotWritten, ErrTooManySiblings, NotWritten, false},
+		{contract.CodeSetTooLarge, core.NotWritten, ErrTooManySiblings, NotWritten, false},
+		{contract.CodeClockTooLong, core.NotWritten, ErrClockTooLong, NotWritten, false},
+		{contract.CodeStorageFull, core.NotWritten, ErrStorageFull, NotWritten, false},
+		{contract.CodeStorageFull, core.Unknown, ErrStorageFull, Unknown, false},
+		{contract.CodeNotReady, core.NotWritten, ErrNotReady, NotWritten, false},
+		{contract.CodeStopped, core.Unknown, ErrStopped, Unknown, false},
+		{contract.CodeWrongClock, core.NotWritten, ErrNotReady, NotWritten, false},
+		{contract.CodeUnsupported, core.NotWritten, ErrUnsupported, NotWritten, false},
+		{contract.CodeStale, core.NotWritten, ErrStale, NotWritten, false},
+		{contract.CodeWrongType, core.NotWritten, ErrWrongType, NotWritten, false},
+		{contract.CodeNotNumber, core.NotWritten, ErrNotNumber, NotWritten, false},
 	}
 	for _, test := range tests {
 		err := failed(t.Context(), core.OpPut, core.Result{Code: test.code, Outcome: test.outcome, Acknowledged: 1, Required: 2})
@@ -52,13 +53,13 @@ func TestResultsAsErrors(t *testing.T) {
 			t.Errorf("%v: %q", test.code, err)
 		}
 	}
-	if err := failed(t.Context(), core.OpPut, core.Result{Code: core.CodeOK}); err != nil {
+	if err := failed(t.Context(), core.OpPut, core.Result{Code: contract.CodeOK}); err != nil {
 		t.Errorf("a success is the error %v", err)
 	}
 }
 
 func TestReadsHaveNoOutcome(t *testing.T) {
-	err := failed(t.Context(), core.OpGet, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: 2})
+	err := failed(t.Context(), core.OpGet, core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten, Required: 2})
 	var q *QuorumError
 	if err.Outcome != "" || !errors.As(err, &q) || q.Outcome != "" {
 		t.Errorf("a read has an outcome: %+v, %+v", err, q)
@@ -68,7 +69,7 @@ func TestReadsHaveNoOutcome(t *testing.T) {
 // What ended a request is found: the caller's deadline, or the caller who
 // gave up.
 func TestEndOfTheContext(t *testing.T) {
-	result := core.Result{Code: core.CodeTimeout, Outcome: core.Unknown, Required: 2}
+	result := core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown, Required: 2}
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := failed(canceled, core.OpPut, result)

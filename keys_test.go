@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -58,19 +59,19 @@ func TestKeys(t *testing.T) {
 	var asked []rules.KeysQuery
 	list := func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		asked = append(asked, q)
-		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: core.NewKey("a")}, q.Timeout); r.Code != core.CodeOK {
+		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: core.NewKey("a")}, q.Timeout); r.Code != contract.CodeOK {
 			t.Errorf("a read of the list: %v", r.Code)
 		}
-		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, core.Key{}, time.Second) != core.CodeOK {
+		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, core.Key{}, time.Second) != contract.CodeOK {
 			t.Errorf("the backend of the list is %s", st.Self)
 		}
 		switch q.Cursor {
 		case "":
-			return rules.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, core.Result{Code: core.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, core.Result{Code: contract.CodeOK}, nil
 		case "2":
-			return rules.KeysPage{Keys: [][]byte{[]byte("c")}}, core.Result{Code: core.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("c")}}, core.Result{Code: contract.CodeOK}, nil
 		}
-		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	keys, err := keysOf(keysFrom(t, n, list, "prefix", []Option{WithR(1), Strict(), WithTimeout(time.Second)}))
 	if err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
@@ -98,7 +99,7 @@ func TestKeys(t *testing.T) {
 func TestKeysFail(t *testing.T) {
 	n := startNode(t)
 	fails := func(context.Context, rules.Backend, rules.KeysQuery) (rules.KeysPage, core.Result, error) {
-		return rules.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
+		return rules.KeysPage{}, core.Result{Code: contract.CodeQuorum, Required: 2}, nil
 	}
 	_, err := keysOf(keysFrom(t, n, fails, "", nil))
 	if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrQuorum) || e.Outcome != "" {

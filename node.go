@@ -26,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/tracing"
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
@@ -162,7 +163,7 @@ func (n *Node) Join(seeds []string) error {
 	if err != nil {
 		return n.unavailable("join", err)
 	}
-	if code := reply.Result.Code; code != core.CodeOK {
+	if code := reply.Result.Code; code != contract.CodeOK {
 		return &Error{Op: "join", Kind: code.Info().Err, Detail: reply.Detail}
 	}
 	return nil

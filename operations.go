@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -196,7 +197,7 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 	if err != nil {
 		return nil, n.unavailable(op, err)
 	}
-	if reply.Result.Code != core.CodeOK {
+	if reply.Result.Code != contract.CodeOK {
 		return nil, notChanged(ctx, op, &reply)
 	}
 	out := &ChangeResult{Notes: reply.Notes}
@@ -216,9 +217,9 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 func notChanged(ctx context.Context, op string, reply *core.Reply) *Error {
 	e := &Error{Op: op, Kind: reply.Result.Code.Info().Err, Detail: rules.ExplainChange(reply)}
 	switch {
-	case reply.Result.Code == core.CodeRefused:
+	case reply.Result.Code == contract.CodeRefused:
 		e.Kind = ErrChangeRefused
-	case reply.Result.Code == core.CodeTimeout && ctx.Err() != nil:
+	case reply.Result.Code == contract.CodeTimeout && ctx.Err() != nil:
 		e.Kind, e.Cause = endOf(ctx), ctx.Err()
 	}
 	return e

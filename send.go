@@ -57,8 +57,8 @@ func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result,
 	}
 	result = rules.AsValue(r, result)
 	quorum := calls.ReportQuorum(q, result.Acknowledged, result.Fallbacks, result.Required)
-	readsMissingKey := result.Code == core.CodeNotFound && (q.Op == core.OpGet || q.Op == core.OpGuardedGet)
-	if result.Code != core.CodeOK && !readsMissingKey {
+	readsMissingKey := result.Code == contract.CodeNotFound && (q.Op == core.OpGet || q.Op == core.OpGuardedGet)
+	if result.Code != contract.CodeOK && !readsMissingKey {
 		return s.failure(ctx, q, r.Key, &result)
 	}
 	out, e := resultOf(q, r.Key, &result)
@@ -126,14 +126,14 @@ func (s sender) execute(ctx context.Context, r *core.Request, q *calls.Request) 
 	}
 	waiter, err := watches.Admit(rules.WaitingClient{})
 	if err != nil {
-		return core.NotExecuted(core.CodeOverloaded), nil
+		return core.NotExecuted(contract.CodeOverloaded), nil
 	}
 	defer waiter.Close()
 	result, err := waiter.Await(ctx, r, rules.WaitWhile(q.Wait.Tag, q.Wait.For), func(again *core.Request) core.Result {
 		return backend{s.service}.Do(ctx, again, within(ctx, timeout))
 	})
 	if ctx.Err() != nil {
-		result = core.NotExecuted(core.CodeTimeout)
+		result = core.NotExecuted(contract.CodeTimeout)
 	}
 	return result, err
 }
@@ -156,13 +156,13 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 // failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.
 func (s sender) failure(ctx context.Context, q *calls.Request, key core.Key, r *core.Result) (out calls.Result, e *Error) {
 	e = failed(ctx, q.Op.Base(), *r)
-	if r.Code == core.CodeStopped {
+	if r.Code == contract.CodeStopped {
 		e.Cause = s.Err()
 	}
 	if open := rules.OpenBreakers(backend{s.service}, key, r.Code); len(open) > 0 {
 		e.Detail, e.Cause = e.Detail+rules.ExplainBreakers(open), errors.Join(e.Cause, ErrBreakerOpen)
 	}
-	if q.Present && r.Code == core.CodeConditionFailed && rules.IsReadable(r.Guarded) {
+	if q.Present && r.Code == contract.CodeConditionFailed && rules.IsReadable(r.Guarded) {
 		out.State = stateOf(r.Guarded)
 	}
 	return out, e
@@ -187,7 +187,7 @@ func resultOf(q *calls.Request, key core.Key, r *core.Result) (out calls.Result,
 	case core.OpHit, core.OpGuardedAdd:
 		out.State = &calls.State{Number: r.Number, Left: r.WindowLeft}
 	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedDelete:
-		if r.Code == core.CodeNotFound {
+		if r.Code == contract.CodeNotFound {
 			return calls.Result{State: new(calls.State)}, nil
 		}
 		out.State = stateOf(r.Guarded)
@@ -283,7 +283,7 @@ func (s sender) watchPage(ctx context.Context, q *calls.Request, watches *rules.
 	if b == nil {
 		return out, result, err
 	}
-	return calls.Result{Entries: entriesOfRows(b.Rows), Watch: b.WatchState, Next: b.Cursor}, core.Result{Code: core.CodeOK}, nil
+	return calls.Result{Entries: entriesOfRows(b.Rows), Watch: b.WatchState, Next: b.Cursor}, core.Result{Code: contract.CodeOK}, nil
 }
 
 func entriesOfRows(rows []rules.Row) []Entry {
@@ -319,8 +319,8 @@ func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 }
 
 // Refuses implements rules.Backend. Do refuses requests.
-func (backend) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return core.CodeOK
+func (backend) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return contract.CodeOK
 }
 
 // Status implements rules.Backend.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -126,7 +127,7 @@ func TestReadOfLargeSet(t *testing.T) {
 		set, _ = set.Put(version.Clock{}, version.Actor{Node: "n9", Epoch: version.Epoch{Seq: 1}}, version.Write{Data: data[i:][:id.MaxValueBytes]})
 	}
 	apply := &core.Apply{Key: core.NewKey(key), Set: set}
-	if reply, code := testaccess.Service(nodes[1]).Parts().Runtime.Ask(t.Context(), "n9", apply.Key, apply, patience); code != core.CodeOK {
+	if reply, code := testaccess.Service(nodes[1]).Parts().Runtime.Ask(t.Context(), "n9", apply.Key, apply, patience); code != contract.CodeOK {
 		t.Fatalf("the set is not stored: %v, %v", reply, code)
 	}
 	eventually.Succeeds(t, "a read through the other node", func() error {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
@@ -89,7 +89,7 @@ func TestUntrustedNodesCannotJoin(t *testing.T) {
 		outside := memoryConfig(1)
 		outside.TLS = c
 		n := startNode(t, name, outside)
-		if reply := testaccess.Service(n).Parts().Runtime.Join(t.Context(), []string{inside.Addr()}, 300*time.Millisecond); reply.Result.Code != core.CodeTimeout {
+		if reply := testaccess.Service(n).Parts().Runtime.Join(t.Context(), []string{inside.Addr()}, 300*time.Millisecond); reply.Result.Code != contract.CodeTimeout {
 			t.Errorf("%s: the join ended with %v: %s", name, reply.Result.Code, reply.Detail)
 		}
 		if len(n.Status().Members) > 1 || len(inside.Status().Members) > 1 {

@@ -27,6 +27,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -202,7 +203,7 @@ func (l *lab) holdKey(key string) {
 		step.ID = 7
 		q := &core.Request{Op: op, Key: core.NewKey(key), Guarded: &core.Guarded{Database: 1, Step: &step}}
 		r := testaccess.Service(l.hosts[0].node).Parts().Runtime.Do(l.t.Context(), q, 10*time.Second)
-		if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			l.t.Fatalf("%+v: %v", step, r.Code)
 		}
 		return r.Guarded.Stamp

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -439,7 +440,7 @@ func (l *lab) copies(key string) (out []audit.Replica) {
 	for _, h := range l.hosts {
 		q := &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}
 		r := testaccess.Service(h.node).Parts().Runtime.Do(l.t.Context(), q, 10*time.Second)
-		if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			l.t.Fatalf("read the replica of %s at %s: %v", key, h.name, r.Code)
 		}
 		out = append(out, audit.Replica{Node: h.name, Set: r.Set})

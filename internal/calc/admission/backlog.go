@@ -3,6 +3,7 @@ package admission
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -71,12 +72,12 @@ func (b Backlog) wait(from core.Connection, ahead int, timeout time.Duration) ti
 
 // judge returns CodeOK if a request that begins at a time can be answered in time. A write that only misses the time by which it
 // must begin gets CodeTimeout, so that its sender repeats it with more time.
-func (b Backlog) judge(r Request, begins time.Duration) core.Code {
+func (b Backlog) judge(r Request, begins time.Duration) contract.Code {
 	switch arrived, beginBy, deadline := r.Times(); {
 	case b.IsLate(begins, arrived, deadline):
-		return core.CodeOverloaded
+		return contract.CodeOverloaded
 	case b.IsLate(begins, arrived, beginBy):
-		return core.CodeTimeout
+		return contract.CodeTimeout
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }

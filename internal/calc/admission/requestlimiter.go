@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -122,13 +123,13 @@ func (l *RequestLimiter[R]) MayBegin(now time.Duration, from core.Connection) bo
 }
 
 // Add lets a new request wait and returns CodeOK, or returns the code with which the caller must refuse it.
-func (l *RequestLimiter[R]) Add(now time.Duration, r R) core.Code {
+func (l *RequestLimiter[R]) Add(now time.Duration, r R) contract.Code {
 	backlog := l.Backlog(now)
 	if backlog.freeFor(r.From()) <= 0 {
-		return core.CodeOverloaded
+		return contract.CodeOverloaded
 	}
 	arrived, _, deadline := r.Times()
-	if code := backlog.judge(r, now+backlog.wait(r.From(), 0, deadline-arrived)); code != core.CodeOK {
+	if code := backlog.judge(r, now+backlog.wait(r.From(), 0, deadline-arrived)); code != contract.CodeOK {
 		return code
 	}
 	if l.turns.waiting == 0 {
@@ -137,7 +138,7 @@ func (l *RequestLimiter[R]) Add(now time.Duration, r R) core.Code {
 	}
 	l.turns.add(r)
 	l.planSweep(r)
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // planSweep makes RefuseLate due when a waiting request could not even be answered without any delay.
@@ -148,7 +149,7 @@ func (l *RequestLimiter[R]) planSweep(r R) {
 
 // Next removes the waiting request whose turn it is, if another one may run. With CodeOK the request may begin. Otherwise it has
 // waited for too long, and the caller must refuse it with this code. The caller repeats Next until ok is false.
-func (l *RequestLimiter[R]) Next(now time.Duration) (r R, code core.Code, ok bool) {
+func (l *RequestLimiter[R]) Next(now time.Duration) (r R, code contract.Code, ok bool) {
 	l.turns.widensAt = core.Never // unless turns.next finds full windows
 	if l.turns.waiting == 0 {
 		return r, 0, false
@@ -174,14 +175,14 @@ func (l *RequestLimiter[R]) Due() time.Duration {
 }
 
 // RefuseLate removes the requests that have waited for too long, and calls refuse for each.
-func (l *RequestLimiter[R]) RefuseLate(now time.Duration, refuse func(R, core.Code)) {
+func (l *RequestLimiter[R]) RefuseLate(now time.Duration, refuse func(R, contract.Code)) {
 	if l.turns.waiting == 0 || l.sweepAt > now {
 		return
 	}
 	backlog := l.Backlog(now)
 	l.sweepAt = core.Never
 	l.turns.removeIf(func(r R) bool {
-		if code := backlog.judge(r, now); code != core.CodeOK {
+		if code := backlog.judge(r, now); code != contract.CodeOK {
 			refuse(r, code)
 			return true
 		}

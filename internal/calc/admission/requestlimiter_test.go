@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -45,7 +46,7 @@ func (s *shard) put(timeout time.Duration) *core.Request {
 func (s *shard) fill(t *testing.T, n int) {
 	t.Helper()
 	for range n {
-		if code := s.Add(s.now, s.put(time.Minute)); code != core.CodeOK {
+		if code := s.Add(s.now, s.put(time.Minute)); code != contract.CodeOK {
 			t.Fatalf("a request gets %v while %d wait", code, s.Waiting())
 		}
 	}
@@ -128,14 +129,14 @@ func TestHowLongRequestsWait(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {
 		slowest, beginWithin, patience time.Duration
-		want                           core.Code
+		want                           contract.Code
 	}{
-		"a tenth is left for the way":          {0, time.Hour, 1800 * ms, core.CodeOverloaded},
-		"the time of slow requests is left":    {100 * ms, time.Hour, 1600 * ms, core.CodeOverloaded},
-		"at most half is left":                 {1500 * ms, time.Hour, 1000 * ms, core.CodeOverloaded},
-		"the same holds for the time to begin": {50 * ms, 500 * ms, 350 * ms, core.CodeTimeout},
+		"a tenth is left for the way":          {0, time.Hour, 1800 * ms, contract.CodeOverloaded},
+		"the time of slow requests is left":    {100 * ms, time.Hour, 1600 * ms, contract.CodeOverloaded},
+		"at most half is left":                 {1500 * ms, time.Hour, 1000 * ms, contract.CodeOverloaded},
+		"the same holds for the time to begin": {50 * ms, 500 * ms, 350 * ms, contract.CodeTimeout},
 	} {
-		for waited, want := range map[time.Duration]core.Code{tt.patience: core.CodeOK, tt.patience + 1: tt.want} {
+		for waited, want := range map[time.Duration]contract.Code{tt.patience: contract.CodeOK, tt.patience + 1: tt.want} {
 			s := newShard(IdleRunning)
 			q := s.put(2 * time.Second)
 			q.BeginBy = s.now + tt.beginWithin
@@ -158,7 +159,7 @@ func TestRefuseLate(t *testing.T) {
 	for _, want := range []*core.Request{short, long} {
 		var refused []*core.Request
 		due := s.Due()
-		s.RefuseLate(due, func(q *core.Request, _ core.Code) { refused = append(refused, q) })
+		s.RefuseLate(due, func(q *core.Request, _ contract.Code) { refused = append(refused, q) })
 		if len(refused) != 1 || refused[0] != want || due >= want.Deadline {
 			t.Fatalf("%d requests are refused at %v; want the one that is due at %v", len(refused), due, want.Deadline)
 		}
@@ -180,8 +181,8 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 		s.nextInterval(100, 0, MinRunning)
 	}
 	s.nextInterval(0, 0, MinRunning) // a pause does not count much; the queue takes about a second
-	for timeout, want := range map[time.Duration]core.Code{time.Second: core.CodeOverloaded, 1500 * time.Millisecond: core.CodeOK} {
-		if accepts, got := s.Backlog(s.now).Accepts(0, 0, timeout), s.Add(s.now, s.put(timeout)); got != want || accepts != (want == core.CodeOK) {
+	for timeout, want := range map[time.Duration]contract.Code{time.Second: contract.CodeOverloaded, 1500 * time.Millisecond: contract.CodeOK} {
+		if accepts, got := s.Backlog(s.now).Accepts(0, 0, timeout), s.Add(s.now, s.put(timeout)); got != want || accepts != (want == contract.CodeOK) {
 			t.Errorf("a request with a timeout of %v gets %v, and the backlog accepts it: %v; want %v", timeout, got, accepts, want)
 		}
 	}
@@ -190,7 +191,7 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 	}
 	q := s.put(2 * time.Second)
 	q.BeginBy = s.now + 500*time.Millisecond
-	if got := s.Add(s.now, q); got != core.CodeTimeout {
+	if got := s.Add(s.now, q); got != contract.CodeTimeout {
 		t.Errorf("a write that cannot begin in time gets %v", got)
 	}
 }
@@ -198,7 +199,7 @@ func TestHopelessRequestsAreRefusedAtOnce(t *testing.T) {
 func TestWaitingRequestsAreBounded(t *testing.T) {
 	s := newShard(MinRunning)
 	s.fill(t, MaxWaiting)
-	if s.Backlog(s.now).Accepts(0, 0, time.Minute) || s.Add(s.now, s.put(time.Minute)) != core.CodeOverloaded {
+	if s.Backlog(s.now).Accepts(0, 0, time.Minute) || s.Add(s.now, s.put(time.Minute)) != contract.CodeOverloaded {
 		t.Error("more than MaxWaiting requests may wait")
 	}
 	if s.MayBegin(s.now, 0) {

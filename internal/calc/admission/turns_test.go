@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -34,14 +35,14 @@ type execution struct {
 func (c *cluster) submit(from core.Connection) {
 	q := c.putFrom(from, 2*time.Second)
 	if c.MayBegin(c.now, from) {
-		c.begin(q, core.CodeOK)
-	} else if c.Add(c.now, q) != core.CodeOK {
+		c.begin(q, contract.CodeOK)
+	} else if c.Add(c.now, q) != contract.CodeOK {
 		c.refused++
 	}
 }
 
-func (c *cluster) begin(q *core.Request, code core.Code) {
-	if code != core.CodeOK {
+func (c *cluster) begin(q *core.Request, code contract.Code) {
+	if code != contract.CodeOK {
 		c.refused++
 		return
 	}
@@ -118,7 +119,7 @@ func TestFullWindowWidens(t *testing.T) {
 		if _, _, ok := s.Next(s.now + want - 1); ok || s.Due() != s.now+want {
 			t.Fatalf("timeout %v: the request begins early (%t), or is due after %v instead of %v", timeout, ok, s.Due()-s.now, want)
 		}
-		if _, code, ok := s.Next(s.Due()); !ok || code != core.CodeOK {
+		if _, code, ok := s.Next(s.Due()); !ok || code != contract.CodeOK {
 			t.Errorf("timeout %v: the request does not begin, and gets %v", timeout, code)
 		}
 	}
@@ -133,9 +134,9 @@ func TestBusiestConnectionIsRefusedFirst(t *testing.T) {
 		for range 10 {
 			s.nextInterval(100, 0, MinRunning)
 		}
-		for from, want := range map[core.Connection]core.Code{busy: core.CodeOverloaded, quiet: core.CodeOK} {
+		for from, want := range map[core.Connection]contract.Code{busy: contract.CodeOverloaded, quiet: contract.CodeOK} {
 			accepts := s.Backlog(s.now).Accepts(from, 0, timeout)
-			if got := s.Add(s.now, s.putFrom(from, timeout)); got != want || accepts != (want == core.CodeOK) {
+			if got := s.Add(s.now, s.putFrom(from, timeout)); got != want || accepts != (want == contract.CodeOK) {
 				t.Errorf("%d wait: connection %d gets %v, and the backlog accepts it: %t; want %v", waiting, from, got, accepts, want)
 			}
 		}

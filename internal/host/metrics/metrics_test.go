@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -44,7 +45,7 @@ func TestMembersByStatus(t *testing.T) {
 func TestFailuresOfAllOperations(t *testing.T) {
 	var r metrics.Reading
 	for op := range r.Counters.Requests {
-		r.Counters.Requests[op][core.CodeTimeout] = 37
+		r.Counters.Requests[op][contract.CodeTimeout] = 37
 	}
 	body := wantLines(t, &r, `dynamo_requests_total{op="range",status="timeout"} 37`)
 	for op := range core.Op(core.OpsWithVariants) {
@@ -160,7 +161,7 @@ func TestCounters(t *testing.T) {
 		Process:   metrics.Process{Started: time.Unix(70, 500_000_000), Peak: 67},
 	}
 	c := &r.Counters
-	c.Requests[core.OpPut][core.CodeQuorum] = 30
+	c.Requests[core.OpPut][contract.CodeQuorum] = 30
 	c.Quorums[core.QuorumWrite][core.QuorumLost] = 31
 	c.Fallbacks[core.QuorumRead] = 32
 	c.Reduced[core.QuorumRead], c.Reduced[core.QuorumWrite] = 71, 72

@@ -1,6 +1,9 @@
 package metrics
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 func requestFamilies(r *Reading) []family {
 	ops := core.AsRequest.Ops()
@@ -46,8 +49,8 @@ func requestFamilies(r *Reading) []family {
 func statusesOf(r *Reading, ops []core.Op) func(emitValue) {
 	return func(emit emitValue) {
 		for _, op := range ops {
-			for code := core.CodeOK; code < core.Codes; code++ {
-				if code != core.CodeRefused { // only OpJoin has it
+			for code := contract.CodeOK; code < contract.Codes; code++ {
+				if code != contract.CodeRefused { // only OpJoin has it
 					emit(float64(r.Counters.Requests[op][code]), op.String(), code.String())
 				}
 			}

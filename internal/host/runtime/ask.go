@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -72,7 +73,7 @@ func isOutside(e *core.Envelope) bool { return e.Req.Machine() == core.MachineOu
 //
 // If there is no reply, the code says why. The message may still have been executed, unless the
 // code is CodeNotReady or CodeOverloaded.
-func (r *Runtime) Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, core.Code) {
+func (r *Runtime) Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	deadline := r.clock.mono() + timeout
@@ -87,15 +88,15 @@ func (r *Runtime) Ask(ctx context.Context, from id.Node, key core.Key, m core.Me
 	}
 }
 
-func (r *Runtime) askOnce(ctx context.Context, from id.Node, key core.Key, m core.Message, deadline time.Duration) (core.Message, core.Code) {
+func (r *Runtime) askOnce(ctx context.Context, from id.Node, key core.Key, m core.Message, deadline time.Duration) (core.Message, contract.Code) {
 	v := r.view.Load()
 	l := v.ReadLayout()
 	if l == nil {
-		return nil, core.CodeNotReady
+		return nil, contract.CodeNotReady
 	}
 	req, answer, ok := r.asks.begin()
 	if !ok {
-		return nil, core.CodeOverloaded
+		return nil, contract.CodeOverloaded
 	}
 	defer r.asks.end(req)
 	e := &core.Envelope{From: from, To: r.self, Cluster: v.Cluster, Req: req, Stamp: v.Stamp(), Deadline: deadline, Msg: m}
@@ -107,59 +108,59 @@ func (r *Runtime) askOnce(ctx context.Context, from id.Node, key core.Key, m cor
 	}
 	select {
 	case reply := <-answer:
-		return reply, core.CodeOK
+		return reply, contract.CodeOK
 	case <-r.stop:
-		return nil, core.CodeStopped
+		return nil, contract.CodeStopped
 	case <-ctx.Done():
-		return nil, core.CodeTimeout
+		return nil, contract.CodeTimeout
 	}
 }
 
 // Sum returns the checksum of this node's data at the positions first to last. If most is above
 // 0, it also lists about that many keys, ordered by position, and stops there. RangeSum.More
 // then reports that there are more keys.
-func (r *Runtime) Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, core.Code) {
+func (r *Runtime) Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, contract.Code) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	l := r.view.Load().ReadLayout()
 	if l == nil {
-		return core.RangeSum{}, core.CodeNotReady
+		return core.RangeSum{}, contract.CodeNotReady
 	}
 	var sum core.RangeSum
 	for p := l.At(first); ; p++ {
 		from, to := l.Range(p)
 		part := core.Range{First: max(first, from), Last: min(last, to), Keys: most > 0}
-		if code := r.sumPartition(ctx, part, most, &sum); code != core.CodeOK {
+		if code := r.sumPartition(ctx, part, most, &sum); code != contract.CodeOK {
 			return core.RangeSum{}, code
 		}
 		if !sum.More && part.Last == last {
-			return sum, core.CodeOK
+			return sum, contract.CodeOK
 		}
 		if most > 0 && len(sum.Keys) >= most {
 			sum.More = true
 		}
 		if sum.More {
-			return sum, core.CodeOK
+			return sum, contract.CodeOK
 		}
 	}
 }
 
 // sumPartition adds the data of a range within one partition to sum.
-func (r *Runtime) sumPartition(ctx context.Context, part core.Range, most int, sum *core.RangeSum) core.Code {
+func (r *Runtime) sumPartition(ctx context.Context, part core.Range, most int, sum *core.RangeSum) contract.Code {
 	for {
 		ask := part // each request needs its own copy
 		reply := r.do(ctx, &core.Request{Op: core.OpSum, Range: &ask}, id.MaxMessageAge)
-		if reply.Result.Code != core.CodeOK {
+		if reply.Result.Code != contract.CodeOK {
 			return reply.Result.Code
 		}
 		sum.Sum = core.TreeHash(merkle.Hash(sum.Sum).Plus(merkle.Hash(reply.Sum.Sum)))
 		sum.Keys = append(sum.Keys, reply.Sum.Keys...)
 		if part.After = reply.Sum.After; !reply.Sum.More {
-			return core.CodeOK
+			return contract.CodeOK
 		}
 		if most > 0 && len(sum.Keys) >= most {
 			sum.More = true
-			return core.CodeOK
+			return contract.CodeOK
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -22,7 +23,7 @@ func setOf(data string) version.Siblings {
 }
 
 // ask calls Ask on the first node.
-func (c *cluster) ask(key string, m core.Message) (core.Message, core.Code) {
+func (c *cluster) ask(key string, m core.Message) (core.Message, contract.Code) {
 	return c.nodes[0].Ask(c.t.Context(), name(0), core.NewKey(key), m, 2*time.Second)
 }
 
@@ -30,7 +31,7 @@ func TestAskIsAnsweredByThisNodeAlone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != core.CodeOK {
+		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
 			t.Fatalf("an apply: %#v, %v", m, code)
 		} else if _, ok := m.(*core.Applied); !ok {
 			t.Errorf("an apply is answered with %#v", m)
@@ -44,7 +45,7 @@ func TestAskIsAnsweredByThisNodeAlone(t *testing.T) {
 		if m, _ := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("other bytes")}); m.(*core.Refused).Why != core.RefusedInvalid {
 			t.Errorf("equal dots with different bytes are answered with %#v", m)
 		}
-		if r := c.nodes[1].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != core.CodeNotFound {
+		if r := c.nodes[1].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("another node has stored it: %+v", r)
 		}
 	})
@@ -91,17 +92,17 @@ func TestAskWaitsUntilItIsDurable(t *testing.T) {
 		disk.mu.Lock()
 		disk.hold = true
 		disk.mu.Unlock()
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); m != nil || code != core.CodeTimeout {
+		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); m != nil || code != contract.CodeTimeout {
 			t.Errorf("an apply that is not durable is answered with %#v, %v", m, code)
 		}
-		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != core.CodeTimeout {
+		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeTimeout {
 			t.Errorf("the sum of data that is not durable is %+v, %v", sum, code)
 		}
 		disk.release()
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != core.CodeOK {
+		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
 			t.Errorf("a repeated apply: %#v, %v", m, code)
 		}
-		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != core.CodeOK || sum.Sum == (core.TreeHash{}) {
+		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeOK || sum.Sum == (core.TreeHash{}) {
 			t.Errorf("the sum is %+v, %v", sum, code)
 		}
 	})
@@ -112,7 +113,7 @@ func TestSumListsARange(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		const keys = 3000
 		for i := range keys {
-			if _, code := c.ask(fmt.Sprint("key-", i), &core.Apply{Key: core.NewKey(fmt.Append(nil, "key-", i)), Set: setOf("v")}); code != core.CodeOK {
+			if _, code := c.ask(fmt.Sprint("key-", i), &core.Apply{Key: core.NewKey(fmt.Append(nil, "key-", i)), Set: setOf("v")}); code != contract.CodeOK {
 				t.Fatal(code)
 			}
 		}
@@ -120,7 +121,7 @@ func TestSumListsARange(t *testing.T) {
 		parts := 0
 		for first := ring.Position(0); ; parts++ {
 			sum, code := c.nodes[0].Sum(t.Context(), first, ^ring.Position(0), 500, 10*time.Second)
-			if code != core.CodeOK {
+			if code != contract.CodeOK {
 				t.Fatal(code)
 			}
 			for _, key := range sum.Keys {
@@ -156,7 +157,7 @@ func TestPeersDoNotAnswerAsks(t *testing.T) {
 		}
 		c.nodes[0].Process()
 		synctest.Wait()
-		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != core.CodeNotFound {
+		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("a peer's message with the ID of an Ask is executed: %+v", r)
 		}
 	})
@@ -169,17 +170,17 @@ func TestAskEnds(t *testing.T) {
 		cancel()
 		read := &core.Read{Key: core.NewKey("k")}
 		for range 2000 { // more than maxAsks: a call that has ended frees its slot
-			if m, code := c.nodes[0].Ask(ctx, "n1", read.Key, read, time.Second); m == nil && code != core.CodeTimeout {
+			if m, code := c.nodes[0].Ask(ctx, "n1", read.Key, read, time.Second); m == nil && code != contract.CodeTimeout {
 				t.Fatalf("a cancelled call ends with %v", code)
 			}
 		}
-		if m, code := c.ask("k", read); code != core.CodeOK {
+		if m, code := c.ask("k", read); code != contract.CodeOK {
 			t.Errorf("after cancelled calls: %#v, %v", m, code)
 		}
 		if err := c.nodes[0].Stop(); err != nil {
 			t.Fatal(err)
 		}
-		if m, code := c.ask("k", read); m != nil || code != core.CodeStopped {
+		if m, code := c.ask("k", read); m != nil || code != contract.CodeStopped {
 			t.Errorf("after Stop: %#v, %v", m, code)
 		}
 	})

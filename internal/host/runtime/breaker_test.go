@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -65,7 +66,7 @@ func (c *cluster) load(t *testing.T, d time.Duration, puts bool) (slowest time.D
 				t.Fatalf("put %s: %+v", key, r)
 			}
 		}
-		if r := c.get(0, key); r.Code != core.CodeOK {
+		if r := c.get(0, key); r.Code != contract.CodeOK {
 			t.Fatalf("get %s: %+v", key, r)
 		}
 		slowest = max(slowest, time.Since(began))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -121,7 +122,7 @@ func (c *strategy) gets(t *testing.T, what string, through int, extra func(to st
 			}
 		}
 		get := func(i int) {
-			if r := cl.get(i%through, fmt.Sprint(i%keys)); r.Code != core.CodeOK {
+			if r := cl.get(i%through, fmt.Sprint(i%keys)); r.Code != contract.CodeOK {
 				t.Errorf("get: %+v", r)
 			}
 		}

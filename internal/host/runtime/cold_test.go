@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -128,7 +129,7 @@ func newColdCluster(t *testing.T, guarded bool, hintBytes uint64) *coldCluster {
 func (c *coldCluster) do(q *core.Request) {
 	c.t.Helper()
 	r := c.members[0].Do(c.t.Context(), q, 30*time.Second)
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		c.t.Fatalf("%v ends with %v", q.Op, r.Code)
 	}
 }

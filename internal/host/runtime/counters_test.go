@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -61,7 +62,7 @@ func TestCountersDoNotWaitForADisk(t *testing.T) {
 		n.Counters() // does not queue a second request for the blocked loop
 		close(h.release)
 		synctest.Wait()
-		if got := n.Counters().Requests[core.OpPut][core.CodeOK]; got != 1 {
+		if got := n.Counters().Requests[core.OpPut][contract.CodeOK]; got != 1 {
 			t.Errorf("%d puts are counted at the end; want 1", got)
 		}
 	})
@@ -85,17 +86,17 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 		}
 		const more = 3
 		for range more - 1 {
-			if got := c.put(0, "k", "v"); got.Code != core.CodeOverloaded {
+			if got := c.put(0, "k", "v"); got.Code != contract.CodeOverloaded {
 				t.Errorf("a put above the limit: %v", got.Code)
 			}
 		}
-		if n.Refuses(0, core.OpPut, core.NewKey("k"), time.Second) != core.CodeOverloaded {
+		if n.Refuses(0, core.OpPut, core.NewKey("k"), time.Second) != contract.CodeOverloaded {
 			t.Error("a put above the limit would be accepted")
 		}
 		got := n.Counters()
-		if got.Limits[core.LimitClients] != more || got.Requests[core.OpPut][core.CodeOverloaded] != more {
+		if got.Limits[core.LimitClients] != more || got.Requests[core.OpPut][contract.CodeOverloaded] != more {
 			t.Errorf("the limit was hit %d times, %d puts were overloaded; want %d",
-				got.Limits[core.LimitClients], got.Requests[core.OpPut][core.CodeOverloaded], more)
+				got.Limits[core.LimitClients], got.Requests[core.OpPut][contract.CodeOverloaded], more)
 		}
 		st := n.Status()
 		at := st.Layouts.Live[0].Partition([]byte("k"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -36,7 +37,7 @@ func TestDrain(t *testing.T) {
 		if took := time.Since(began); took != time.Second {
 			t.Errorf("Drain returns after %v while a request is running; want 1s", took)
 		}
-		if r := c.get(0, "other"); r.Code != core.CodeStopped || r.Outcome != core.NotWritten {
+		if r := c.get(0, "other"); r.Code != contract.CodeStopped || r.Outcome != core.NotWritten {
 			t.Errorf("a request after Drain ends with %v, %v", r.Code, r.Outcome)
 		}
 		drained := make(chan struct{})

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -63,7 +64,7 @@ func TestEnqueue(t *testing.T) {
 			begin(core.OpGet, i)
 		}
 		for _, r := range await(10) {
-			if r.Code != core.CodeOK || len(r.Set.Live()) != 1 {
+			if r.Code != contract.CodeOK || len(r.Set.Live()) != 1 {
 				t.Errorf("a get: %v", r.Code)
 			}
 		}
@@ -75,7 +76,7 @@ func TestEnqueue(t *testing.T) {
 		}
 		await(10)
 		begin(core.OpPut, 0)
-		if r := await(1)[0]; r.Code != core.CodeStopped || r.Outcome != core.NotWritten {
+		if r := await(1)[0]; r.Code != contract.CodeStopped || r.Outcome != core.NotWritten {
 			t.Errorf("after the stop: %v, %v", r.Code, r.Outcome)
 		}
 		synctest.Wait()

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -292,7 +293,7 @@ func (w *watched) do(n int, op core.Op, key string, o core.Options, timeout time
 	return w.nodes[n].Do(w.t.Context(), q, timeout)
 }
 
-func (w *watched) want(code core.Code, r core.Result) {
+func (w *watched) want(code contract.Code, r core.Result) {
 	w.t.Helper()
 	if r.Code != code {
 		w.t.Errorf("a request ended with %v; want %v", r.Code, code)
@@ -325,7 +326,7 @@ func (w *watched) healthy() {
 		w.grows(keys, "dynamo_quorum_total{result=met,type=write}", func() {
 			w.grows(1, "dynamo_forwards_executed_total{}", func() {
 				for i := range keys {
-					w.want(core.CodeOK, w.do(i%4, core.OpPut, key(i), overwrite, usual))
+					w.want(contract.CodeOK, w.do(i%4, core.OpPut, key(i), overwrite, usual))
 				}
 			})
 		})
@@ -333,21 +334,21 @@ func (w *watched) healthy() {
 	w.grows(keys, "dynamo_request_duration_seconds{op=get}", func() {
 		w.grows(keys, "dynamo_quorum_total{result=met,type=read}", func() {
 			for i := range keys {
-				w.want(core.CodeOK, w.do(i%4, core.OpGet, key(i), core.Options{}, usual))
+				w.want(contract.CodeOK, w.do(i%4, core.OpGet, key(i), core.Options{}, usual))
 			}
 		})
 	})
 	w.grows(1, "dynamo_requests_total{op=update,status=ok}", func() {
-		w.want(core.CodeOK, w.do(0, core.OpUpdate, "counter", core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(0, core.OpUpdate, "counter", core.Options{}, usual))
 	})
 	w.grows(1, "dynamo_requests_total{op=get,status=not_found}", func() {
-		w.want(core.CodeNotFound, w.do(0, core.OpGet, "nothing", core.Options{}, usual))
+		w.want(contract.CodeNotFound, w.do(0, core.OpGet, "nothing", core.Options{}, usual))
 	})
 	w.grows(1, "dynamo_divergent_versions_total{}", func() {
 		for range 2 {
 			w.do(0, core.OpPut, "siblings", core.Options{}, usual)
 		}
-		w.want(core.CodeOK, w.do(1, core.OpGet, "siblings", core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(1, core.OpGet, "siblings", core.Options{}, usual))
 	})
 	w.grows(1, "dynamo_hedged_reads_total{}", func() {
 		first := true // the first read gets no answer
@@ -357,7 +358,7 @@ func (w *watched) healthy() {
 			first = first && !read
 			return lost
 		})
-		w.want(core.CodeOK, w.do(0, core.OpGet, key(0), core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(0, core.OpGet, key(0), core.Options{}, usual))
 		w.lose(nil)
 	})
 	w.grows(1, "dynamo_antientropy_syncs_total{}", func() { w.pass(2*compareEach, time.Second) })
@@ -381,7 +382,7 @@ func (w *watched) unreachable() {
 		})
 	})
 	w.grows(1, "dynamo_quorum_total{result=lost,type=read}", func() { // n2's breaker is still closed
-		w.want(core.CodeQuorum, w.do(1, core.OpGet, w.ownedBy("n4"), strict, usual))
+		w.want(contract.CodeQuorum, w.do(1, core.OpGet, w.ownedBy("n4"), strict, usual))
 	})
 	w.pass(30*time.Second, 500*time.Millisecond) // n4 becomes suspected, then dead
 	if got := w.series(0)["dynamo_cluster_members{status=dead}"]; got != 1 {
@@ -394,13 +395,13 @@ func (w *watched) dead() {
 	w.grows(1, "dynamo_hints_stored_total{}", func() {
 		w.grows(1, "dynamo_quorum_fallbacks_total{type=write}", func() {
 			for i := range keys {
-				w.want(core.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Overwrite: true, W: 3}, usual))
+				w.want(contract.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Overwrite: true, W: 3}, usual))
 			}
 		})
 	})
 	w.grows(1, "dynamo_quorum_fallbacks_total{type=read}", func() {
 		for i := range keys {
-			w.want(core.CodeOK, w.do(i%3, core.OpGet, key(i), core.Options{R: 3}, usual))
+			w.want(contract.CodeOK, w.do(i%3, core.OpGet, key(i), core.Options{R: 3}, usual))
 		}
 	})
 	w.grows(1, "dynamo_quorum_total{result=lost,type=write}", func() {
@@ -427,18 +428,18 @@ func (w *watched) guarded() {
 	w.grows(keys, "dynamo_request_duration_seconds{op=guarded_write}", func() {
 		w.grows(keys, "dynamo_requests_total{op=guarded_get,status=ok}", func() {
 			for i := range keys {
-				w.want(core.CodeOK, do(i%4, core.OpGuardedWrite, key(i), types.Value))
-				w.want(core.CodeOK, do(0, core.OpGuardedGet, key(i), types.None))
+				w.want(contract.CodeOK, do(i%4, core.OpGuardedWrite, key(i), types.Value))
+				w.want(contract.CodeOK, do(0, core.OpGuardedGet, key(i), types.None))
 			}
 		})
 	})
-	w.want(core.CodeOK, do(0, core.OpGuardedWrite, key(0), types.None)) // its record is erased later
+	w.want(contract.CodeOK, do(0, core.OpGuardedWrite, key(0), types.None)) // its record is erased later
 	w.grows(1, "dynamo_guarded_short_rounds_failed_total{}", func() {
 		w.lose(func(_ string, m core.Message) bool {
 			accept, ok := m.(*core.Accept)
 			return ok && accept.First != 0
 		})
-		w.want(core.CodeOK, do(0, core.OpGuardedWrite, key(1), types.Value))
+		w.want(contract.CodeOK, do(0, core.OpGuardedWrite, key(1), types.Value))
 		w.lose(nil)
 	})
 	w.grows(1, "dynamo_guarded_conflicts_total{}", func() {
@@ -459,7 +460,7 @@ func (w *watched) guarded() {
 		w.t.Error("guarded keys must be unavailable at the node that is cut off, and only there")
 	}
 	w.grows(1, "dynamo_requests_total{op=guarded_write,status=no_majority}", func() {
-		w.want(core.CodeNoMajority, do(3, core.OpGuardedWrite, key(1), types.Value))
+		w.want(contract.CodeNoMajority, do(3, core.OpGuardedWrite, key(1), types.Value))
 	})
 	w.healed()
 }
@@ -471,7 +472,7 @@ func (w *watched) stale() {
 		w.network.Isolate("n4")
 		w.pass(30*time.Second, time.Second)
 		for i := range keys {
-			w.want(core.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Quorum: core.QuorumStrict, Overwrite: true}, usual))
+			w.want(contract.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Quorum: core.QuorumStrict, Overwrite: true}, usual))
 		}
 		w.network.Heal()
 	}
@@ -506,10 +507,10 @@ func (w *watched) stale() {
 		miss()
 		key := w.ownedBy("n4")
 		w.grows(1, "dynamo_quorum_total{result=expired,type=repair}", func() {
-			w.want(core.CodeTimeout, w.do(0, core.OpGet, key, blocking, 200*time.Millisecond))
+			w.want(contract.CodeTimeout, w.do(0, core.OpGet, key, blocking, 200*time.Millisecond))
 		})
 		w.grows(1, "dynamo_quorum_total{result=lost,type=repair}", func() {
-			w.want(core.CodeQuorum, w.do(0, core.OpGet, key, blocking, usual))
+			w.want(contract.CodeQuorum, w.do(0, core.OpGet, key, blocking, usual))
 		})
 		w.lose(nil)
 	})
@@ -601,7 +602,7 @@ func (w *watched) join() {
 // evictions lets a counter expire more often than it keeps hidden lives.
 func (w *watched) evictions() {
 	for range 2*expiry.KeptLives + 2 {
-		w.want(core.CodeOK, w.do(0, core.OpUpdate, "window", core.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
+		w.want(contract.CodeOK, w.do(0, core.OpUpdate, "window", core.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
 		w.pass(2*time.Second, time.Second)
 	}
 }
@@ -609,7 +610,7 @@ func (w *watched) evictions() {
 // removal deletes keys, writes a long clock, and cancels a removal round.
 func (w *watched) removal() {
 	expires := time.Now().Add(time.Minute).UnixNano()
-	w.want(core.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: expires, W: 3}, usual))
+	w.want(contract.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: expires, W: 3}, usual))
 	w.grows(3*keys, "dynamo_tombstones_reaped_total{}", func() {
 		w.grows(1, "dynamo_clock_entries_pruned_total{}", func() {
 			w.grows(keys, "dynamo_requests_total{op=delete,status=ok}", w.deletes)
@@ -628,9 +629,9 @@ func (w *watched) deletes() {
 	long := &core.Request{
 		Op: core.OpPut, Key: core.NewKey("long"), Value: []byte("v"), Context: clockOf(20), HasContext: true, Options: core.Options{W: 3},
 	}
-	w.want(core.CodeOK, w.nodes[0].Do(w.t.Context(), long, usual))
+	w.want(contract.CodeOK, w.nodes[0].Do(w.t.Context(), long, usual))
 	for i := range keys {
-		w.want(core.CodeOK, w.do(i%4, core.OpDelete, key(i), core.Options{Overwrite: true, W: 3}, usual))
+		w.want(contract.CodeOK, w.do(i%4, core.OpDelete, key(i), core.Options{Overwrite: true, W: 3}, usual))
 	}
 }
 
@@ -639,7 +640,7 @@ func (w *watched) deletes() {
 func (w *watched) cancelRound() {
 	w.network.Isolate("n5")
 	for i := range keys {
-		w.want(core.CodeOK, w.do(i%4, core.OpDelete, "late-"+key(i), core.Options{Overwrite: true}, usual))
+		w.want(contract.CodeOK, w.do(i%4, core.OpDelete, "late-"+key(i), core.Options{Overwrite: true}, usual))
 	}
 	w.pass(3*time.Minute, 10*time.Second)
 	if w.sum("dynamo_forgetting_blocked{}") == 0 {
@@ -669,9 +670,9 @@ func (w *watched) limits() {
 		})
 	})
 	w.grows(1, "dynamo_limits_hit_total{limit=clock_entries}", func() {
-		w.want(core.CodeOK, w.owner("clock").Do(w.t.Context(), &core.Request{Op: core.OpPut, Key: core.NewKey("clock")}, usual))
+		w.want(contract.CodeOK, w.owner("clock").Do(w.t.Context(), &core.Request{Op: core.OpPut, Key: core.NewKey("clock")}, usual))
 		q := &core.Request{Op: core.OpPut, Key: core.NewKey("clock"), Context: clockOf(id.MaxClockEntries), HasContext: true} // its context does not cover the stored version
-		w.want(core.CodeClockTooLong, w.owner("clock").Do(w.t.Context(), q, usual))
+		w.want(contract.CodeClockTooLong, w.owner("clock").Do(w.t.Context(), q, usual))
 	})
 }
 
@@ -696,7 +697,7 @@ func (w *watched) alarms() {
 			Op: core.OpPut, Key: core.NewKey(key), Value: []byte("v"), Context: context, HasContext: !context.IsEmpty(), Options: o,
 		}, usual)
 	}
-	w.want(core.CodeOK, put(core.Options{Overwrite: true}, version.Clock{}))
+	w.want(contract.CodeOK, put(core.Options{Overwrite: true}, version.Clock{}))
 	held := n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, usual).Set
 	dot := held.Versions[0].Dot
 	w.grows(1, "dynamo_lost_data_total{}", func() {
@@ -768,7 +769,7 @@ func (w *watched) stops() {
 	w.look()
 	last := len(w.nodes) - 1
 	w.grows(1, "dynamo_requests_total{op=get,status=not_ready}", func() {
-		w.want(core.CodeNotReady, w.do(last, core.OpGet, "k", core.Options{}, usual))
+		w.want(contract.CodeNotReady, w.do(last, core.OpGet, "k", core.Options{}, usual))
 	})
 	if s := w.series(last); s["dynamo_serving{}"] != 0 || s["dynamo_layout_version{}"] != 0 {
 		w.t.Errorf("a node that waits for its cluster shows serving %v, layout %v", s["dynamo_serving{}"], s["dynamo_layout_version{}"])
@@ -778,7 +779,7 @@ func (w *watched) stops() {
 	}
 	w.stop(3)
 	w.grows(1, "dynamo_requests_total{op=get,status=stopped}", func() {
-		w.want(core.CodeStopped, w.do(3, core.OpGet, "k", core.Options{}, usual))
+		w.want(contract.CodeStopped, w.do(3, core.OpGet, "k", core.Options{}, usual))
 	})
 	w.pass(2*time.Second, time.Second) // the others fail to connect to it
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -84,9 +85,9 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 func (o *offered) count(r core.Result) {
 	switch r.Code {
 	case 0: // during the warm-up
-	case core.CodeOK:
+	case contract.CodeOK:
 		o.ok++
-	case core.CodeOverloaded:
+	case contract.CodeOverloaded:
 		o.overloaded++
 	default:
 		o.other++

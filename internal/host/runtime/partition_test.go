@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -78,7 +79,7 @@ func TestStrictQuorumsInAPartition(t *testing.T) {
 				t.Fatalf("a get of the majority: %v %q", r.Code, values(r))
 			}
 			r := c.write(2, key("minority", i), "v", strict)
-			if r.Code != core.CodeQuorum && r.Code != core.CodeTimeout || r.Outcome == core.Written || r.Required != 2 {
+			if r.Code != contract.CodeQuorum && r.Code != contract.CodeTimeout || r.Outcome == core.Written || r.Required != 2 {
 				t.Fatalf("a put of the minority: %+v", r)
 			}
 		}

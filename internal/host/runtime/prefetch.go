@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -82,14 +83,14 @@ func (l *loop) prefetchForClient(q *core.Request) bool {
 	}
 	added := l.store.clients.add(maxWaitingPrefetches, func(waited bool) {
 		if waited && isLateForPrefetch(l.runtime.clock.lap(), q) {
-			l.runtime.refuseRequest(q, core.CodeOverloaded)
+			l.runtime.refuseRequest(q, contract.CodeOverloaded)
 			return
 		}
 		l.store.fetch(read, true)
 		l.submitPrefetched(q)
 	})
 	if !added {
-		l.runtime.refuseRequest(q, core.CodeOverloaded)
+		l.runtime.refuseRequest(q, contract.CodeOverloaded)
 	}
 	return true
 }

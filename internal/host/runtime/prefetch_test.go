@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -83,7 +84,7 @@ func TestCachedRecordsAreNotPrefetched(t *testing.T) {
 		c.get(0, "another one") // now the node has noticed that the disk is slow
 		key := core.NewKey("k")
 		c.get(0, "k")
-		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpPut, Key: key}, time.Minute); r.Code != core.CodeOK {
+		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpPut, Key: key}, time.Minute); r.Code != contract.CodeOK {
 			t.Fatalf("the put ends with %v", r.Code)
 		}
 		c.get(0, "k")
@@ -170,7 +171,7 @@ func readRows(t *testing.T, n *runtime.Runtime, c core.Collection, watch bool, t
 		q = &core.Request{Op: core.OpWatch, Watch: &core.Watch{Collection: c}}
 	}
 	switch r := n.Do(t.Context(), q, timeout); {
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return 0
 	case watch:
 		return len(r.Events.Items)
@@ -181,7 +182,7 @@ func readRows(t *testing.T, n *runtime.Runtime, c core.Collection, watch bool, t
 
 func (c *cluster) putRow(row core.Key) {
 	c.t.Helper()
-	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != core.CodeOK {
+	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != contract.CodeOK {
 		c.t.Fatalf("the put ends with %v", r.Code)
 	}
 }

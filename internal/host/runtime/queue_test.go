@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -170,7 +171,7 @@ func TestOutcomeOfAnAbandonedRequest(t *testing.T) {
 			want, left = core.Unknown, 0
 			w.Begins()
 		}
-		if got := r.await(ctx, w, core.OpPut).Result; got.Code != core.CodeTimeout || got.Outcome != want {
+		if got := r.await(ctx, w, core.OpPut).Result; got.Code != contract.CodeTimeout || got.Outcome != want {
 			t.Errorf("begun %t: %v, %v; want %v", begun, got.Code, got.Outcome, want)
 		}
 		if w.Begins() || r.refused.expired.Load() != left {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -52,7 +53,7 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 			t.Errorf("forgetting %+v; want nothing left to do", f)
 		}
 		for i := range keys {
-			if r := c.get(i%4, fmt.Sprint(i)); r.Code != core.CodeNotFound || !r.Context.IsEmpty() {
+			if r := c.get(i%4, fmt.Sprint(i)); r.Code != contract.CodeNotFound || !r.Context.IsEmpty() {
 				t.Errorf("get %d: %v with the context %v", i, r.Code, r.Context)
 			}
 			if r := c.put(i%4, fmt.Sprint(i), "again"); r.Outcome != core.Written {

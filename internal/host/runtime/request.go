@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -17,12 +18,12 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 	q.Deadline = q.Arrived + timeout
 	q.Timing = core.Timing{Until: q.Arrived}
 	if timeout <= 0 {
-		r.refuseRequest(q, core.CodeTimeout)
+		r.refuseRequest(q, contract.CodeTimeout)
 		return
 	}
 	shard, code := r.shardOf(q.Connection, q.Op, q.Position(), timeout)
 	switch {
-	case code != core.CodeOK:
+	case code != contract.CodeOK:
 		r.refuseRequest(q, code)
 	case q.Op == core.OpRange, q.Op == core.OpWatch:
 		if !shard.queue.addRows(rowRead{request: q}) {
@@ -33,8 +34,8 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 	}
 }
 
-func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
-	if code == core.CodeTimeout {
+func (r *Runtime) refuseRequest(q *core.Request, code contract.Code) {
+	if code == contract.CodeTimeout {
 		r.refused.expired.Add(1)
 	} else {
 		r.refused.count(q.Op, code)
@@ -46,9 +47,9 @@ func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
 
 // Refuses returns the error code with which a request for this key and with this timeout would be refused now, and
 // counts the refusal. It returns CodeOK if the request would be accepted.
-func (r *Runtime) Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) core.Code {
+func (r *Runtime) Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) contract.Code {
 	_, code := r.shardOf(from, op, key.Position(), timeout)
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		r.refused.count(op, code)
 	}
 	return code
@@ -56,32 +57,32 @@ func (r *Runtime) Refuses(from core.Connection, op core.Op, key core.Key, timeou
 
 // shardOf returns the shard of a position and CodeOK, or the reason why it does not accept a client's
 // request. Requests for guarded keys do not wait behind the backlog of the others.
-func (r *Runtime) shardOf(from core.Connection, op core.Op, at ring.Position, timeout time.Duration) (*loop, core.Code) {
+func (r *Runtime) shardOf(from core.Connection, op core.Op, at ring.Position, timeout time.Duration) (*loop, contract.Code) {
 	l := r.view.Load().ReadLayout()
 	switch {
 	case r.draining.Load():
-		return nil, core.CodeStopped
+		return nil, contract.CodeStopped
 	case l == nil || !r.status.Load().Serving || r.engine.hangs.Load():
-		return nil, core.CodeNotReady
+		return nil, contract.CodeNotReady
 	}
 	shard := r.shards[int(l.At(at))%len(r.shards)]
 	if shard.queue.isTooLongFor(from, timeout) && !op.IsGuarded() {
-		return nil, core.CodeOverloaded
+		return nil, contract.CodeOverloaded
 	}
-	return shard, core.CodeOK
+	return shard, contract.CodeOK
 }
 
 // whyRefused returns the reason why a queue has refused a request.
-func (r *Runtime) whyRefused() core.Code {
+func (r *Runtime) whyRefused() contract.Code {
 	select {
 	case <-r.stop:
-		return core.CodeStopped
+		return contract.CodeStopped
 	default:
 	}
 	if r.draining.Load() {
-		return core.CodeStopped
+		return contract.CodeStopped
 	}
-	return core.CodeOverloaded
+	return contract.CodeOverloaded
 }
 
 // Do runs a client's request and returns the result. It returns by the timeout, or when ctx
@@ -116,7 +117,7 @@ func (r *Runtime) await(ctx context.Context, w *waiter, op core.Op) core.Reply {
 		if op == core.OpGet {
 			outcome = core.NotWritten
 		}
-		return core.Reply{Result: core.Result{Code: core.CodeTimeout, Outcome: outcome}}
+		return core.Reply{Result: core.Result{Code: contract.CodeTimeout, Outcome: outcome}}
 	}
 }
 
@@ -134,7 +135,7 @@ func (r *Runtime) Change(ctx context.Context, c *core.Change, timeout time.Durat
 // askControl runs a request that Control answers.
 func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
 	if r.engine.hangs.Load() {
-		return core.Reply{Result: core.Result{Code: core.CodeNotReady}, Detail: "this node waits for " + waitsForDisk}
+		return core.Reply{Result: core.Result{Code: contract.CodeNotReady}, Detail: "this node waits for " + waitsForDisk}
 	}
 	w, now := r.waiters.get(), r.clock.mono()
 	q.To, q.Arrived, q.Deadline = w, now, now+timeout
@@ -145,9 +146,9 @@ func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.
 	case reply := <-w.reply:
 		return reply
 	case <-r.stop:
-		return core.Reply{Result: core.Result{Code: core.CodeStopped}}
+		return core.Reply{Result: core.Result{Code: contract.CodeStopped}}
 	case <-ctx.Done():
-		return core.Reply{Result: core.Result{Code: core.CodeTimeout}, Detail: "the caller has given up"}
+		return core.Reply{Result: core.Result{Code: contract.CodeTimeout}, Detail: "the caller has given up"}
 	}
 }
 

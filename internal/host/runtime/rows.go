@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -114,7 +115,7 @@ func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
 		}
 		switch fetch := l.rowsToPrefetch(r); {
 		case fetch != nil && r.request != nil && isLateForPrefetch(now.Mono, r.request):
-			l.runtime.refuseRequest(r.request, core.CodeOverloaded)
+			l.runtime.refuseRequest(r.request, contract.CodeOverloaded)
 		case fetch != nil:
 			l.store.clients.add(neverRefused, func(bool) {
 				l.store.fetch(fetch, true)

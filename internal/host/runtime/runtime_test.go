@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -174,12 +175,12 @@ func TestClusterFormsGrowsAndServes(t *testing.T) {
 				t.Fatalf("put %s: %v", key, r.Code)
 			}
 			for n := range c.nodes {
-				if r := c.get(n, key); r.Code != core.CodeOK || string(r.Set.Live()[0].Data) != key {
+				if r := c.get(n, key); r.Code != contract.CodeOK || string(r.Set.Live()[0].Data) != key {
 					t.Fatalf("get %s at %s: %v", key, name(n), r.Code)
 				}
 			}
 		}
-		if r := c.get(0, "missing"); r.Code != core.CodeNotFound {
+		if r := c.get(0, "missing"); r.Code != contract.CodeNotFound {
 			t.Errorf("a missing key: %v", r.Code)
 		}
 	})
@@ -202,7 +203,7 @@ func TestSilentPeerDelaysAReadByItsP95(t *testing.T) {
 		slowest := time.Duration(0)
 		for i := range 50 {
 			began := time.Now()
-			if r := c.get(0, fmt.Sprint(i)); r.Code != core.CodeOK {
+			if r := c.get(0, fmt.Sprint(i)); r.Code != contract.CodeOK {
 				t.Fatalf("get %d: %v", i, r.Code)
 			}
 			slowest = max(slowest, time.Since(began))
@@ -224,10 +225,10 @@ func TestNothingHangsPastItsDeadline(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		began := time.Now()
-		if r := c.put(0, "k", "v"); r.Code == core.CodeOK || r.Outcome != core.Unknown || r.Required != 2 {
+		if r := c.put(0, "k", "v"); r.Code == contract.CodeOK || r.Outcome != core.Unknown || r.Required != 2 {
 			t.Errorf("an isolated node's put: %+v", r)
 		}
-		if r := c.get(0, "k"); r.Code == core.CodeOK {
+		if r := c.get(0, "k"); r.Code == contract.CodeOK {
 			t.Errorf("an isolated node's get: %+v", r)
 		}
 		if took := time.Since(began); took > 2*2*time.Second {
@@ -270,10 +271,10 @@ func TestStopAnswersPendingRequests(t *testing.T) {
 		if err := c.nodes[0].Stop(); err != nil {
 			t.Fatal(err)
 		}
-		if r := <-results; r.Code != core.CodeStopped || r.Outcome != core.Unknown {
+		if r := <-results; r.Code != contract.CodeStopped || r.Outcome != core.Unknown {
 			t.Errorf("the pending request: %+v", r)
 		}
-		if r := c.get(0, "k"); r.Code != core.CodeStopped {
+		if r := c.get(0, "k"); r.Code != contract.CodeStopped {
 			t.Errorf("after Stop: %v", r.Code)
 		}
 	})

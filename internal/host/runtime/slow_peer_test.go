@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -59,7 +60,7 @@ func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 				if r := c.put(n, fmt.Sprint(i), "v"); r.Outcome != core.Written {
 					t.Fatalf("put %d through %s: %v", i, name(n), r.Code)
 				}
-				if r := c.get(n, fmt.Sprint(i)); r.Code != core.CodeOK {
+				if r := c.get(n, fmt.Sprint(i)); r.Code != contract.CodeOK {
 					t.Fatalf("get %d through %s: %v", i, name(n), r.Code)
 				}
 				d = max(d, time.Since(began))
@@ -76,7 +77,7 @@ func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 		if most := before + 15*time.Millisecond; after > most || through > most {
 			t.Errorf("requests take %v and %v with a slow disk; before %v", after, through, before)
 		}
-		if r := c.write(0, "needs all", "v", core.Options{W: 3, Overwrite: true}); r.Code == core.CodeOK {
+		if r := c.write(0, "needs all", "v", core.Options{W: 3, Overwrite: true}); r.Code == contract.CodeOK {
 			t.Error("a write that needs the slow disk succeeds within its timeout")
 		}
 	})

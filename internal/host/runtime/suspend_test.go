@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
@@ -66,7 +67,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 				n.Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
 				go n.Process()
 				synctest.Wait()
-				answered := make(chan core.Code)
+				answered := make(chan contract.Code)
 				go func() {
 					_, code := n.Ask(t.Context(), name(1), core.NewKey("k"), &core.Read{Key: core.NewKey("k")}, id.MaxMessageAge-time.Second)
 					answered <- code
@@ -74,7 +75,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 				synctest.Wait()
 				happens(machine)
 				disk.release()
-				if code := <-answered; code != core.CodeTimeout {
+				if code := <-answered; code != contract.CodeTimeout {
 					t.Errorf("a message from before the suspension is answered: %v", code)
 				}
 				if n := n.Counters().ExpiredMessages; n != 1 {
@@ -99,7 +100,7 @@ func TestRequestExpiresAfterASuspension(t *testing.T) {
 		synctest.Wait()
 		machine.suspended.Add(int64(time.Hour))
 		r := <-result
-		if took := time.Since(began); r.Code == core.CodeOK || took > 2*time.Second {
+		if took := time.Since(began); r.Code == contract.CodeOK || took > 2*time.Second {
 			t.Errorf("a put without reachable peers ends with %v, %v after the suspension", r.Code, took)
 		}
 	})
@@ -118,7 +119,7 @@ func TestRequestsSucceedAfterTheClockWasSet(t *testing.T) {
 				if r := c.put(n, key, "v"); r.Outcome != core.Written {
 					t.Errorf("set by %v: a put through %s ends with %v", by, name(n), r.Code)
 				}
-				if r := c.get(0, key); r.Code != core.CodeOK || len(r.Set.Live()) != 1 {
+				if r := c.get(0, key); r.Code != contract.CodeOK || len(r.Set.Live()) != 1 {
 					t.Errorf("set by %v: a get ends with %v", by, r.Code)
 				}
 				for _, m := range c.nodes[n].Status().Members {

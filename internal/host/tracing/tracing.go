@@ -15,6 +15,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -111,7 +112,7 @@ func (t *Tracer) Begin(ctx context.Context, op core.Op, traceparent, requestID s
 		span.SetAttributes(resultAttributes(core.SpanResult{
 			Code: r.Code, Acknowledged: r.Acknowledged, Required: r.Required, Fallbacks: r.Fallbacks,
 		})...)
-		if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			span.SetStatus(codes.Error, r.Code.String())
 		}
 		span.End(trace.WithTimestamp(first.at(t.clock().mono)))

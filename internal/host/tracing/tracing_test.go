@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -62,13 +63,13 @@ func TestSpansOfMachines(t *testing.T) {
 	tracer.Spans(3*time.Second, []core.Span{
 		{
 			Trace: own, Parent: request.Span, Kind: core.SpanCoordinate, Name: "put", Partition: 5, Begin: time.Second, End: 2 * time.Second,
-			Result: core.SpanResult{Code: core.CodeOK, Acknowledged: 2, Required: 2},
+			Result: core.SpanResult{Code: contract.CodeOK, Acknowledged: 2, Required: 2},
 		},
 		{Trace: ask, Parent: own.Span, Kind: core.SpanAsk, Name: "apply", Peer: "n2", Begin: time.Second, End: 3 * time.Second, Failed: "given up"},
 		{Trace: ask.Child(0), Parent: ask.Span, Kind: core.SpanServe, Name: "apply", Peer: "n1", Begin: time.Second, End: time.Second},
 		{Trace: ask.Child(1), Parent: ask.Span, Kind: core.SpanEngine, Name: "write", Begin: time.Second, End: time.Second},
 	})
-	done(core.Result{Code: core.CodeTimeout, Acknowledged: 1, Required: 2})
+	done(core.Result{Code: contract.CodeTimeout, Acknowledged: 1, Required: 2})
 	spans := map[string]tracetest.SpanStub{}
 	for _, s := range end() {
 		spans[s.Name] = s
@@ -124,7 +125,7 @@ func TestClockIsSet(t *testing.T) {
 		s.End = mono()
 		tracer.Spans(mono(), []core.Span{s})
 		pass(time.Second)
-		done(core.Result{Code: core.CodeOK})
+		done(core.Result{Code: contract.CodeOK})
 	}
 	run(core.OpPut, -time.Hour)
 	run(core.OpGet, 24*time.Hour)
@@ -177,7 +178,7 @@ func TestSampling(t *testing.T) {
 	for range 1000 {
 		if request, done := half.Begin(t.Context(), core.OpGet, "", ""); request != nil {
 			sampled++
-			done(core.Result{Code: core.CodeOK})
+			done(core.Result{Code: contract.CodeOK})
 		}
 	}
 	if n := len(end()); n != sampled || n < 300 || n > 700 { // a correct tracer fails once in 10^36 runs
@@ -197,7 +198,7 @@ func TestSampling(t *testing.T) {
 	} {
 		tracer, end := newTracer(t, c.ratio)
 		request, done := tracer.Begin(t.Context(), core.OpGet, c.traceparent, "")
-		done(core.Result{Code: core.CodeNotFound})
+		done(core.Result{Code: contract.CodeNotFound})
 		if spans := end(); (request != nil) != c.traced || len(spans) > 0 != c.traced {
 			t.Errorf("%s: request %+v, %d spans", name, request, len(spans))
 		}
@@ -209,7 +210,7 @@ func TestParentInContext(t *testing.T) {
 	tracer, end := newTracer(t, 0)
 	parent := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled})
 	request, done := tracer.Begin(trace.ContextWithSpanContext(t.Context(), parent), core.OpGet, "", "")
-	done(core.Result{Code: core.CodeOK})
+	done(core.Result{Code: contract.CodeOK})
 	spans := end()
 	if request == nil || request.ID != parent.TraceID() || len(spans) != 1 || spans[0].Parent.SpanID() != parent.SpanID() {
 		t.Errorf("request %+v, spans %+v", request, spans)
@@ -273,7 +274,7 @@ func TestUnreachableCollector(t *testing.T) {
 	if request, done := tracer.Begin(t.Context(), core.OpGet, "", ""); request == nil {
 		t.Error("the request is not traced")
 	} else {
-		done(core.Result{Code: core.CodeOK})
+		done(core.Result{Code: contract.CodeOK})
 	}
 	tracer.Close()
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -66,7 +67,7 @@ func (s *Service) Join(seeds []string) (core.Reply, error) {
 	p, err := s.running()
 	for err == nil {
 		reply := p.Runtime.Join(context.Background(), seeds, joinTimeout)
-		if reply.Result.Code != core.CodeStopped {
+		if reply.Result.Code != contract.CodeStopped {
 			return reply, nil
 		}
 		select {

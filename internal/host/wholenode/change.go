@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
@@ -29,14 +30,14 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 	st := p.Runtime.Status()
 	if !dryRun {
 		reply := s.changeWithAudit(ctx, p, c, timeout)
-		if reply.Result.Code != core.CodeOK {
+		if reply.Result.Code != contract.CodeOK {
 			return reply, nodestatus.Plan{}
 		}
 		plan, _ := p.preview(&st, c)
 		return reply, plan
 	}
 	if st.Layouts.Newest() == nil {
-		return core.Reply{Result: core.Result{Code: core.CodeNotReady}}, nodestatus.Plan{}
+		return core.Reply{Result: core.Result{Code: contract.CodeNotReady}}, nodestatus.Plan{}
 	}
 	plan, reply := p.preview(&st, c)
 	return reply, plan
@@ -52,10 +53,10 @@ func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *core.Change,
 	}
 	reply := p.Runtime.Change(ctx, c, timeout)
 	switch code := reply.Result.Code; {
-	case code == core.CodeOK:
+	case code == contract.CodeOK:
 		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Done, "", details...)
 	case !logsAll:
-	case code == core.CodeRefused:
+	case code == contract.CodeRefused:
 		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Refused, reply.Detail, details...)
 	default:
 		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Unknown, cmp.Or(reply.Detail, code.String()), details...)
@@ -86,9 +87,9 @@ func auditDetails(c *core.Change) []any {
 func (p *Parts) preview(st *core.ClusterStatus, c *core.Change) (nodestatus.Plan, core.Reply) {
 	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
 	if refusal != "" {
-		return nodestatus.Plan{}, core.Reply{Result: core.Result{Code: core.CodeRefused}, Detail: refusal}
+		return nodestatus.Plan{}, core.Reply{Result: core.Result{Code: contract.CodeRefused}, Detail: refusal}
 	}
-	reply := core.Reply{Result: core.Result{Code: core.CodeOK}, Notes: notes}
+	reply := core.Reply{Result: core.Result{Code: contract.CodeOK}, Notes: notes}
 	if next == nil {
 		return nodestatus.Plan{}, reply
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -45,7 +46,7 @@ func TestFallbackThatBecomesAnOwnerIsAskedAgain(t *testing.T) {
 	b.answer(hints, &core.ReadReply{})
 	b.silent()
 	b.answer(own, &core.ReadReply{Set: versionOf("b", 1, version.Clock{}, false)})
-	if got := b.result(); got.Code != core.CodeOK || got.Acknowledged != 2 {
+	if got := b.result(); got.Code != contract.CodeOK || got.Acknowledged != 2 {
 		t.Errorf("%+v; want the version of d", got)
 	}
 }
@@ -125,8 +126,8 @@ func TestUnansweredForwardGoesToTheNewOwner(t *testing.T) {
 	if m, ok := e.Msg.(*core.Forward); !ok || m.Options.WriteID != r.Options.WriteID {
 		t.Fatalf("e is sent %+v", e.Msg)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeTooManySiblings, Outcome: core.NotWritten}})
-	if got := b.result(); got.Code != core.CodeTooManySiblings || got.Outcome != core.Unknown {
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeTooManySiblings, Outcome: core.NotWritten}})
+	if got := b.result(); got.Code != contract.CodeTooManySiblings || got.Outcome != core.Unknown {
 		t.Errorf("%+v", got)
 	}
 }
@@ -173,7 +174,7 @@ func TestForwardKeepsItsStartAfterALayoutChange(t *testing.T) {
 			if c.start == was.Start {
 				want = core.Unknown
 			}
-			if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != want {
+			if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != want {
 				t.Errorf("%+v; want %v", got, want)
 			}
 		})
@@ -243,7 +244,7 @@ func TestRefusedReadLeavesTheOutcomeOfTheForwardUnknown(t *testing.T) {
 	for range 2 {
 		b.answer(b.read(), &core.Refused{Why: core.RefusedInvalid})
 	}
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.Unknown {
 		t.Errorf("%+v", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -57,9 +58,9 @@ func (b *bulk) due() time.Duration {
 func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
-		c.refuseRequest(q, core.CodeNotReady, out)
+		c.refuseRequest(q, contract.CodeNotReady, out)
 	case len(c.bulk.waiting) >= maxWaitingBulk:
-		c.refuseRequest(q, core.CodeOverloaded, out)
+		c.refuseRequest(q, contract.CodeOverloaded, out)
 	default:
 		c.bulk.waiting = append(c.bulk.waiting, q)
 	}
@@ -76,7 +77,7 @@ func (c *Coordinator) beginBulk(now core.Now, out *core.Out) {
 		late := q.Deadline <= now.Mono
 		if late {
 			c.counters.ExpiredRequests++
-			c.refuseRequest(q, core.CodeOverloaded, out)
+			c.refuseRequest(q, contract.CodeOverloaded, out)
 		}
 		return late
 	})
@@ -103,12 +104,12 @@ func (c *Coordinator) beginBulk(now core.Now, out *core.Out) {
 // startBulk starts a request in a slot, unless its client has given up.
 func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out *core.Out) {
 	if q.Client != nil && !q.Client.Begins() {
-		c.refuseRequest(q, core.CodeTimeout, out)
+		c.refuseRequest(q, contract.CodeTimeout, out)
 		return
 	}
 	r := c.newRequest()
 	if r == nil {
-		c.refuseRequest(q, core.CodeOverloaded, out)
+		c.refuseRequest(q, contract.CodeOverloaded, out)
 		return
 	}
 	q.Timing.Charge(now.Mono, core.CauseQueue)

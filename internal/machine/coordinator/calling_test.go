@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -47,7 +48,7 @@ func TestOwnerWithOpenBreakerIsReplacedAtOnce(t *testing.T) {
 	}
 	b.answer(b.take(hinted), &core.Hinted{})
 	b.commit()
-	if r := b.result(); r.Code != core.CodeOK || r.Fallbacks != 1 {
+	if r := b.result(); r.Code != contract.CodeOK || r.Fallbacks != 1 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -62,7 +63,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 	b.submit(put)
 	b.answer(b.take("c"), &core.Applied{})
 	b.commit()
-	if r := b.result(); r.Code != core.CodeOK || len(b.sent) != 0 {
+	if r := b.result(); r.Code != contract.CodeOK || len(b.sent) != 0 {
 		t.Errorf("%+v; sent to %v", r, b.targets())
 	}
 	if p := b.replica.Hints().Pending; len(p) != 1 || p[0].Target != "b" {
@@ -74,7 +75,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 	b.answer(b.take("c"), &core.Applied{})
 	b.answer(b.take("b"), &core.Applied{}) // there is no other owner to ask
 	b.commit()
-	if r := b.result(); r.Code != core.CodeOK {
+	if r := b.result(); r.Code != contract.CodeOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -95,7 +96,7 @@ func TestOwnersAreSkippedWithoutFallbacks(t *testing.T) {
 			}
 			b.answer(b.take("c"), &core.Applied{})
 			b.commit()
-			if r := b.result(); r.Code != core.CodeOK || len(b.sent) != 0 || b.Active() != 0 {
+			if r := b.result(); r.Code != contract.CodeOK || len(b.sent) != 0 || b.Active() != 0 {
 				t.Errorf("%+v; sent to %v, %d requests under way", r, b.targets(), b.Active())
 			}
 			if p := b.replica.Hints().Pending; len(p) != 1 || p[0].Target != "b" {
@@ -105,7 +106,7 @@ func TestOwnersAreSkippedWithoutFallbacks(t *testing.T) {
 			b.commit()
 			b.refuse(b.take("c"))
 			b.answer(b.take("b"), &core.Applied{}) // asked at once, because c has failed
-			if r := b.result(); r.Code != core.CodeOK {
+			if r := b.result(); r.Code != contract.CodeOK {
 				t.Errorf("%+v", r)
 			}
 		})
@@ -121,13 +122,13 @@ func TestOwnersWithOpenBreakersAreAskedLast(t *testing.T) {
 		b.submit(put)
 		b.answer(b.take("b"), &core.Applied{})
 		b.commit()
-		if r := b.result(); r.Code != core.CodeOK {
+		if r := b.result(); r.Code != contract.CodeOK {
 			t.Errorf("%v: a put: %+v", quorum, r)
 		}
 		b.sent = nil
 		b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{Quorum: quorum}})
 		b.answer(b.take(b.sent[0].To), &core.ReadReply{})
-		if r := b.result(); r.Code != core.CodeOK {
+		if r := b.result(); r.Code != contract.CodeOK {
 			t.Errorf("%v: a get: %+v", quorum, r)
 		}
 	}
@@ -211,7 +212,7 @@ func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
 			t.Fatalf("%v: no owner is asked again", quorum)
 		}
 		b.answer(b.sent[0], &core.ReadReply{})
-		if r := b.result(); r.Code != core.CodeNotFound {
+		if r := b.result(); r.Code != contract.CodeNotFound {
 			t.Errorf("%v: %+v", quorum, r)
 		}
 	}
@@ -237,7 +238,7 @@ func TestOwnerWithOpenBreakerIsAskedOnceMore(t *testing.T) {
 				b.answer(b.take("c"), map[core.Op]core.Message{core.OpGet: &core.ReadReply{}, core.OpPut: &core.Applied{}}[op])
 			}
 		}
-		if res := b.result(); res.Code != core.CodeQuorum || asked != 2 {
+		if res := b.result(); res.Code != contract.CodeQuorum || asked != 2 {
 			t.Errorf("%v: %v after b was asked %d times; want quorum after 2", op, res.Code, asked)
 		}
 	}
@@ -370,7 +371,7 @@ func TestReadFromAllOwners(t *testing.T) {
 		t.Fatalf("asked %v at once", got)
 	}
 	b.answer(b.take("c"), &core.ReadReply{})
-	if r := b.result(); r.Code != core.CodeNotFound || r.Acknowledged != 2 {
+	if r := b.result(); r.Code != contract.CodeNotFound || r.Acknowledged != 2 {
 		t.Errorf("%+v; want the answers of any R owners", r)
 	}
 	b.sent = nil
@@ -539,7 +540,7 @@ func TestIsolatedNodeRefusesSoon(t *testing.T) {
 				b.submit(r)
 				b.commit()
 				b.pass(100 * ms)
-				if len(b.replies) != 1 || b.replies[0].Result.Code != core.CodeQuorum || len(b.sent) == 0 {
+				if len(b.replies) != 1 || b.replies[0].Result.Code != contract.CodeQuorum || len(b.sent) == 0 {
 					t.Errorf("%d nodes, quorum %d, %v: it has asked %v, and answered %+v", nodes, quorum, op, b.targets(), b.replies)
 				}
 			}

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -27,7 +28,7 @@ type ownClock struct {
 }
 
 // clockCode returns why this node must not act on expiries, or CodeOK.
-func (c *Coordinator) clockCode(now core.Now) core.Code {
+func (c *Coordinator) clockCode(now core.Now) contract.Code {
 	state := c.view.Clock.At(now)
 	if state != core.ClockUnknown {
 		c.clock.unknownSince = core.Never
@@ -38,20 +39,20 @@ func (c *Coordinator) clockCode(now core.Now) core.Code {
 	switch {
 	case state == core.ClockWrong:
 		// With a clock that is behind, this node would acknowledge a value that has already expired for all others.
-		return core.CodeWrongClock
+		return contract.CodeWrongClock
 	case awaitsComparison:
 		// The clock may be just as wrong before it is compared with those of the peers. The wait is limited, so that a
 		// node that is cut off still accepts writes.
-		return core.CodeNotReady
+		return contract.CodeNotReady
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // writeClockCode returns why this node must not begin a write that needs its clock, or CodeOK.
-func (c *Coordinator) writeClockCode(now core.Now, q *core.Request) core.Code {
+func (c *Coordinator) writeClockCode(now core.Now, q *core.Request) contract.Code {
 	onlySetsTTL := q.Options.Expires != 0 && q.Restore == nil && !q.Options.ByClock
 	if onlySetsTTL && c.view.Clock.TieAt(now).AllowsTTL(time.Duration(q.Options.Expires)-now.Wall) {
-		return core.CodeOK
+		return contract.CodeOK
 	}
 	return c.clockCode(now)
 }
@@ -69,16 +70,16 @@ func (c *Coordinator) commonWall(now core.Now) time.Duration {
 }
 
 // readClockCode returns why this node must not answer a read with what it has found, or CodeOK.
-func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
+func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) contract.Code {
 	code := c.clockCode(now)
 	if c.view.Clock.TieAt(now).AgreesOn(found) {
-		return core.CodeOK
+		return contract.CodeOK
 	}
-	if code == core.CodeOK || byClock && expiry.DependsOnTime(found) {
+	if code == contract.CodeOK || byClock && expiry.DependsOnTime(found) {
 		return code
 	}
-	if code != core.CodeWrongClock {
-		return core.CodeOK
+	if code != contract.CodeWrongClock {
+		return contract.CodeOK
 	}
 	unexpiredHere := expiry.CountUnexpired(found, int64(now.Wall))
 	unexpiredElsewhere := expiry.CountUnexpired(found, int64(now.Wall-c.view.Clock.Offset))
@@ -87,13 +88,13 @@ func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byCloc
 		// shown, or write one again that has expired.
 		return code
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // unlessWrongClock returns a result that shows some rows, or the error of readClockCode for one of them.
 func (c *Coordinator) unlessWrongClock(now core.Now, rows []core.Item, result core.Result) core.Result {
 	for i := range rows {
-		if code := c.readClockCode(now, rows[i].Set, false); code != core.CodeOK {
+		if code := c.readClockCode(now, rows[i].Set, false); code != contract.CodeOK {
 			return core.NotExecuted(code)
 		}
 	}
@@ -103,7 +104,7 @@ func (c *Coordinator) unlessWrongClock(now core.Now, rows []core.Item, result co
 // awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
 func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 	if len(c.clock.uncompared.waiting) >= maxUncompared {
-		c.refuseRequest(q, core.CodeNotReady, out)
+		c.refuseRequest(q, contract.CodeNotReady, out)
 		return
 	}
 	if len(c.clock.uncompared.waiting) == 0 {
@@ -115,14 +116,14 @@ func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 // submitCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
 // set meanwhile, because the comparison says nothing about the time from which their expiries were computed.
 func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
-	if c.clockCode(now) == core.CodeNotReady {
+	if c.clockCode(now) == contract.CodeNotReady {
 		return
 	}
 	waiting := c.clock.uncompared.waiting
 	c.clock.uncompared = queue{}
 	for _, q := range waiting {
 		if (now.Wall - now.Mono - c.clock.origin).Abs() > core.NormalClockError {
-			c.refuseRequest(q, core.CodeNotReady, out)
+			c.refuseRequest(q, contract.CodeNotReady, out)
 		} else {
 			c.Submit(now, q, out)
 		}

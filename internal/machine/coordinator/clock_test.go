@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -28,17 +29,17 @@ func (b *bench) answerReads(expires time.Duration) {
 func TestUncomparedClock(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(b *bench)
-		want core.Code // CodeOK: the write begins
+		want contract.Code // CodeOK: the write begins
 	}{
-		"is right":         {func(b *bench) { b.clockView(core.ClockRight) }, core.CodeOK},
-		"stays unknown":    {func(b *bench) { b.pass(compareWithin) }, core.CodeNotReady},
-		"is set meanwhile": {func(b *bench) { b.now.Wall += time.Hour; b.clockView(core.ClockRight) }, core.CodeNotReady},
+		"is right":         {func(b *bench) { b.clockView(core.ClockRight) }, contract.CodeOK},
+		"stays unknown":    {func(b *bench) { b.pass(compareWithin) }, contract.CodeNotReady},
+		"is set meanwhile": {func(b *bench) { b.now.Wall += time.Hour; b.clockView(core.ClockRight) }, contract.CodeNotReady},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, "a", 3)
 			b.clockView(core.ClockUnknown)
 			b.submit(b.expiring())
-			if c.then(b); c.want == core.CodeOK {
+			if c.then(b); c.want == contract.CodeOK {
 				b.take("b")
 			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {
 				t.Errorf("%+v", r)
@@ -53,13 +54,13 @@ func TestChangesAndTheClock(t *testing.T) {
 		clock   core.ClockState
 		after   time.Duration
 		expires bool
-		want    core.Code // CodeOK: the write is sent to the others
+		want    contract.Code // CodeOK: the write is sent to the others
 	}{
-		"wrong, without an end":   {core.ClockWrong, 0, false, core.CodeOK},
-		"wrong for long":          {core.ClockWrong, compareWithin, true, core.CodeWrongClock},
-		"unknown, without an end": {core.ClockUnknown, 0, false, core.CodeOK},
-		"unknown":                 {core.ClockUnknown, 0, true, core.CodeNotReady},
-		"unknown for long":        {core.ClockUnknown, compareWithin, true, core.CodeOK},
+		"wrong, without an end":   {core.ClockWrong, 0, false, contract.CodeOK},
+		"wrong for long":          {core.ClockWrong, compareWithin, true, contract.CodeWrongClock},
+		"unknown, without an end": {core.ClockUnknown, 0, false, contract.CodeOK},
+		"unknown":                 {core.ClockUnknown, 0, true, contract.CodeNotReady},
+		"unknown for long":        {core.ClockUnknown, compareWithin, true, contract.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, "a", 3)
@@ -70,7 +71,7 @@ func TestChangesAndTheClock(t *testing.T) {
 			if c.expires {
 				expires = b.now.Wall + time.Minute
 			}
-			if b.answerReads(expires); c.want == core.CodeOK {
+			if b.answerReads(expires); c.want == contract.CodeOK {
 				b.take("b")
 			} else if r := b.result(); r.Code != c.want {
 				t.Errorf("%+v", r)
@@ -86,10 +87,10 @@ func TestWrongClockDecidesNothing(t *testing.T) {
 	r := b.put(true)
 	r.Op, r.Value, r.Options.ByClock = core.OpDelete, nil, true
 	b.submit(r)
-	if r := b.result(); r.Code != core.CodeWrongClock {
+	if r := b.result(); r.Code != contract.CodeWrongClock {
 		t.Errorf("a delete because a time has passed: %+v", r)
 	}
-	for expires, want := range map[time.Duration]core.Code{0: core.CodeOK, b.now.Wall - time.Minute: core.CodeWrongClock} {
+	for expires, want := range map[time.Duration]contract.Code{0: contract.CodeOK, b.now.Wall - time.Minute: contract.CodeWrongClock} {
 		b := newBench(t, "a", 3)
 		b.clockView(core.ClockWrong)
 		b.get(b.key(true), core.Options{ByClock: true})

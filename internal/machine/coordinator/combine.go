@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -149,20 +150,20 @@ func (c *Coordinator) answerClient(q *core.Request, result core.Result, out *cor
 		return
 	}
 	delete(c.increments.parts, q)
-	if result.Code == core.CodeNotNumber && result.Outcome == core.NotWritten {
+	if result.Code == contract.CodeNotNumber && result.Outcome == core.NotWritten {
 		for _, part := range parts {
 			part.Options.WriteID = c.drawWriteID()
 		}
 		c.increments.waiting = append(c.increments.waiting, parts...)
 		return
 	}
-	if result.Code == core.CodeOverloaded && result.Outcome == core.NotWritten {
+	if result.Code == contract.CodeOverloaded && result.Outcome == core.NotWritten {
 		parts = c.retryOtherConnections(q.Connection, parts)
 	}
 	for _, part := range slices.Backward(parts) { // the last one gets the number after the whole sum
 		part.Timing = q.Timing
 		c.answerClient(part, result, out)
-		if result.Code == core.CodeOK {
+		if result.Code == contract.CodeOK {
 			result.Number -= changeOf(part).Number
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -51,7 +52,7 @@ func (b *bench) numbers() string {
 	slices.SortFunc(b.replies, func(x, y core.Reply) int { return int(x.Request.Req) - int(y.Request.Req) })
 	var all []any
 	for _, r := range b.replies {
-		if r.Result.Code == core.CodeOK {
+		if r.Result.Code == contract.CodeOK {
 			all = append(all, r.Result.Number)
 		} else {
 			all = append(all, r.Result.Code)
@@ -107,7 +108,7 @@ func TestRefusalOfOneConnectionSparesTheOtherIncrements(t *testing.T) {
 	var out core.Out
 	whole := b.combine(b.increments.waiting, &out)
 	b.increments.waiting = nil
-	b.refuseRequest(whole, core.CodeOverloaded, &out)
+	b.refuseRequest(whole, contract.CodeOverloaded, &out)
 	b.pass(0)
 	b.serveAll()
 	if numbers := b.numbers(); len(out.Replies) != 1 || numbers != "[2]" {
@@ -119,7 +120,7 @@ func TestCombinedIncrementsAreCountedEach(t *testing.T) {
 	b := newCounterBench(t)
 	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(1))
 	b.serveAll()
-	if n := b.counters().Requests[core.OpUpdate][core.CodeOK]; n != 3 {
+	if n := b.counters().Requests[core.OpUpdate][contract.CodeOK]; n != 3 {
 		t.Errorf("%d requests are counted; want 3", n)
 	}
 }
@@ -147,7 +148,7 @@ func TestIncrementsThatFitSucceedBesideAnOverflow(t *testing.T) {
 	b.replies = nil
 	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(math.MaxInt64))
 	b.serveAll()
-	ok := slices.DeleteFunc(slices.Clone(b.replies), func(r core.Reply) bool { return r.Result.Code == core.CodeNotNumber })
+	ok := slices.DeleteFunc(slices.Clone(b.replies), func(r core.Reply) bool { return r.Result.Code == contract.CodeNotNumber })
 	if len(b.replies) != 3 || len(ok) != 1 || ok[0].Result.Number != math.MaxInt64 {
 		t.Errorf("the replies are %s; want the highest number and two errors", b.numbers())
 	}
@@ -161,7 +162,7 @@ func hiddenOverflow(t *testing.T) string {
 	b.replies = nil
 	b.drain(b.unnamed(1), b.unnamed(-1))
 	b.serveAll()
-	if got, want := b.numbers(), fmt.Sprint([]any{core.CodeNotNumber, int64(math.MaxInt64 - 1)}); got != want {
+	if got, want := b.numbers(), fmt.Sprint([]any{contract.CodeNotNumber, int64(math.MaxInt64 - 1)}); got != want {
 		return fmt.Sprintf("the replies are %s; want %s", got, want)
 	}
 	return ""

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -54,10 +55,10 @@ func (c *Coordinator) writeInTurn(now core.Now, w *core.LocalWrite, out *core.Ou
 	entry := &c.turns[own.key%ring.Position(len(c.turns))]
 	reserved := entry.key == own.key && now.Mono < entry.until
 	if reserved && own.waited < entry.waited {
-		return core.LocalResult{Code: core.CodeConditionFailed}
+		return core.LocalResult{Code: contract.CodeConditionFailed}
 	}
 	result := c.local.Write(*w, out)
-	if result.Code == core.CodeConditionFailed {
+	if result.Code == contract.CodeConditionFailed {
 		*entry = own
 	} else if reserved {
 		*entry = turn{}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -67,7 +68,7 @@ func TestWhenAReadIsConfirmed(t *testing.T) {
 		"one copy is W":      {core.Options{W: 1}, before, false},
 	} {
 		b := newBench(t, "a", 3)
-		if got := b.getForWrite(c.options, c.answer); got.Code != core.CodeNotFound || got.Unconfirmed != c.unconfirmed {
+		if got := b.getForWrite(c.options, c.answer); got.Code != contract.CodeNotFound || got.Unconfirmed != c.unconfirmed {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -225,7 +226,7 @@ func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
 		b.pass(600 * ms)
 	}
 	r := b.result()
-	if r.Code != core.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || r.Required != 2 {
+	if r.Code != contract.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -243,7 +244,7 @@ func TestSilentPeersAreTriedAgainUntilTheDeadline(t *testing.T) {
 		t.Errorf("retried with the deadline %v, want the request's %v", second.Deadline, r.Deadline)
 	}
 	b.pass(50 * ms)
-	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.Unknown || got.Acknowledged != 1 {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown || got.Acknowledged != 1 {
 		t.Errorf("%+v", got)
 	}
 	if b.Active() != 0 {
@@ -256,7 +257,7 @@ func TestExplicitQuorumAboveTheOwnersIsNotWritten(t *testing.T) {
 	r := b.put(true)
 	r.Options.W = 3
 	b.submit(r)
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 3 {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 3 {
 		t.Errorf("%+v", got)
 	}
 	if len(b.out.Writes) != 0 || len(b.sent) != 0 {
@@ -278,7 +279,7 @@ func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	b.replica.Durable(batch)
 	b.Durable(b.now, batch, &b.out)
 	b.collect()
-	if r := b.result(); r.Code != core.CodeOK || len(r.Set.Versions) != 1 {
+	if r := b.result(); r.Code != contract.CodeOK || len(r.Set.Versions) != 1 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -313,7 +314,7 @@ func TestConflictingAnswerDoesNotCount(t *testing.T) {
 	b.silent()
 	right := b.take(b.sent[0].To)
 	b.answer(right, &core.ReadReply{Set: set})
-	if r := b.result(); r.Code != core.CodeOK || !bytes.Equal(r.Set.Versions[0].Data, []byte("v")) {
+	if r := b.result(); r.Code != contract.CodeOK || !bytes.Equal(r.Set.Versions[0].Data, []byte("v")) {
 		t.Errorf("%+v", r)
 	}
 	if got := b.replica.Alarms().Conflicts; got != 1 {
@@ -413,7 +414,7 @@ func TestNotReadyWithoutALayout(t *testing.T) {
 	c := New(b.config, b.shard, b.replica)
 	c.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key)}, &b.out)
 	b.collect()
-	if r := b.result(); r.Code != core.CodeNotReady {
+	if r := b.result(); r.Code != contract.CodeNotReady {
 		t.Errorf("%+v", r)
 	}
 }
@@ -429,7 +430,7 @@ func TestTooManyRequestsAreOverloaded(t *testing.T) {
 	b.collect()
 	b.silent()
 	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
-	if r := b.result(); r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten {
+	if r := b.result(); r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten {
 		t.Errorf("%+v", r)
 	}
 	b.pass(time.Second)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -14,14 +15,14 @@ func (c *Coordinator) Count(to *core.Counters) {
 }
 
 // countAnswer counts a client's request that is answered.
-func (c *Coordinator) countAnswer(op core.Op, code core.Code) {
+func (c *Coordinator) countAnswer(op core.Op, code contract.Code) {
 	c.counters.Requests[op][code]++
 	switch code {
-	case core.CodeTooManySiblings:
+	case contract.CodeTooManySiblings:
 		c.counters.Limits[core.LimitSiblings]++
-	case core.CodeSetTooLarge:
+	case contract.CodeSetTooLarge:
 		c.counters.Limits[core.LimitSetBytes]++
-	case core.CodeClockTooLong:
+	case contract.CodeClockTooLong:
 		c.counters.Limits[core.LimitClock]++
 	default:
 	}

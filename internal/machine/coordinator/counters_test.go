@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -19,11 +20,11 @@ func (b *bench) counters() (c core.Counters) {
 }
 
 // wantCounts checks the numbers of all requests and quorums.
-func (b *bench) wantCounts(requests map[core.Op]map[core.Code]uint64, quorums map[core.QuorumKind]map[core.QuorumResult]uint64) {
+func (b *bench) wantCounts(requests map[core.Op]map[contract.Code]uint64, quorums map[core.QuorumKind]map[core.QuorumResult]uint64) {
 	b.t.Helper()
 	c := b.counters()
 	for op := range core.Op(core.Ops) {
-		for code := range core.Code(core.Codes) {
+		for code := range contract.Code(contract.Codes) {
 			if got, want := c.Requests[op][code], requests[op][code]; got != want {
 				b.t.Errorf("%d requests to %v ended with %v; want %d", got, op, code, want)
 			}
@@ -39,7 +40,7 @@ func (b *bench) wantCounts(requests map[core.Op]map[core.Code]uint64, quorums ma
 }
 
 type (
-	codes   = map[core.Code]uint64
+	codes   = map[contract.Code]uint64
 	results = map[core.QuorumResult]uint64
 )
 
@@ -56,10 +57,10 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 	b.answer(b.read(), &core.ReadReply{})
 	b.get([]byte("nothing"), core.Options{R: 1})
 	b.submit(core.Request{Op: core.OpDelete, Key: put.Key, Options: core.Options{W: 4}}) // above the owners
-	b.wantCounts(map[core.Op]map[core.Code]uint64{
-		core.OpPut:    codes{core.CodeOK: 1},
-		core.OpGet:    codes{core.CodeOK: 1, core.CodeNotFound: 1},
-		core.OpDelete: codes{core.CodeQuorum: 1},
+	b.wantCounts(map[core.Op]map[contract.Code]uint64{
+		core.OpPut:    codes{contract.CodeOK: 1},
+		core.OpGet:    codes{contract.CodeOK: 1, contract.CodeNotFound: 1},
+		core.OpDelete: codes{contract.CodeQuorum: 1},
 	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
 		core.QuorumWrite: {core.QuorumMet: 1},
 		core.QuorumRead:  {core.QuorumMet: 2},
@@ -73,7 +74,7 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 	for range 2 {
 		b.answer(b.read(), &core.Refused{Why: core.RefusedInvalid})
 	}
-	if r := b.result(); r.Code != core.CodeQuorum {
+	if r := b.result(); r.Code != contract.CodeQuorum {
 		t.Fatalf("%+v", r)
 	}
 	// No owner answers before the deadline, which is earlier than the peers' timeout.
@@ -83,9 +84,9 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 	put.Options.Quorum, put.Deadline = core.QuorumStrict, soon
 	b.submit(put)
 	b.pass(b.config.PeerTimeout)
-	b.wantCounts(map[core.Op]map[core.Code]uint64{
-		core.OpGet: codes{core.CodeQuorum: 1, core.CodeTimeout: 1},
-		core.OpPut: codes{core.CodeTimeout: 1},
+	b.wantCounts(map[core.Op]map[contract.Code]uint64{
+		core.OpGet: codes{contract.CodeQuorum: 1, contract.CodeTimeout: 1},
+		core.OpPut: codes{contract.CodeTimeout: 1},
 	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
 		core.QuorumRead:  {core.QuorumLost: 1, core.QuorumExpired: 1},
 		core.QuorumWrite: results{core.QuorumExpired: 1},
@@ -97,8 +98,8 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 func TestForwardsAreCountedOnBothSides(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.submit(b.put(false))
-	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
-	b.wantCounts(map[core.Op]map[core.Code]uint64{core.OpPut: {core.CodeOK: 1}}, nil)
+	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
+	b.wantCounts(map[core.Op]map[contract.Code]uint64{core.OpPut: {contract.CodeOK: 1}}, nil)
 	if c := b.counters(); c.Forwarded != 1 || c.Executed != 0 {
 		t.Errorf("%d forwarded, %d executed", c.Forwarded, c.Executed)
 	}
@@ -237,7 +238,7 @@ func TestLimitsAreCounted(t *testing.T) {
 // countOne does the counting of one request.
 func countOne(c *Coordinator) {
 	c.countQuorum(core.QuorumWrite, quorum.Won, quorum.Tally{})
-	c.countAnswer(core.OpPut, core.CodeOK)
+	c.countAnswer(core.OpPut, contract.CodeOK)
 }
 
 func TestCountingAllocatesNothing(t *testing.T) {

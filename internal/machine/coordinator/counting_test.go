@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -24,7 +25,7 @@ func increment(delta int64) *types.Update {
 func countAt(t *testing.T, set version.Siblings, n id.Node, delta int64) version.Siblings {
 	t.Helper()
 	r, code := increment(delta).Apply(set, types.Stamp{Actor: version.Actor{Node: n, Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: 1})
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		t.Fatal(code)
 	}
 	return r.Set

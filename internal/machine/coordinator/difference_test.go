@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -72,7 +73,7 @@ func TestOwnerThatRefusesADifferenceGetsTheWholeSet(t *testing.T) {
 	if m := second.Msg.(*core.Apply); len(b.sent) > 0 || m.Whole != 0 || core.DigestOf(m.Set) != first.Msg.(*core.Apply).Whole {
 		t.Errorf("the owner gets %+v, and %d further messages are sent", m, len(b.sent))
 	}
-	if b.answer(second, &core.Applied{}); b.result().Code != core.CodeOK {
+	if b.answer(second, &core.Applied{}); b.result().Code != contract.CodeOK {
 		t.Error("the write fails")
 	}
 }

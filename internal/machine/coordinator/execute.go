@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -259,7 +260,7 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		// The retry must not share this failure, whose cause may be over. It is handled as if it arrived now.
 		c.arrivals.postponed = append(c.arrivals.postponed, retry)
 	}
-	if r.own.State == quorum.Failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
+	if r.own.State == quorum.Failed && result.Code == contract.CodeStorageFull && result.Outcome == core.NotWritten {
 		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
 		return
 	}
@@ -270,9 +271,9 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 func (r *request) refusalOf(now core.Now, result core.Result) core.Refusal {
 	switch {
 	case result.Outcome != core.NotWritten:
-	case result.Code == core.CodeTimeout && r.IsLate(now):
+	case result.Code == contract.CodeTimeout && r.IsLate(now):
 		return core.RefusedLate
-	case result.Code == core.CodeQuorum && !r.ownsRead() && !r.standsIn: // reads have moved to other owners
+	case result.Code == contract.CodeQuorum && !r.ownsRead() && !r.standsIn: // reads have moved to other owners
 		return core.RefusedNotOwner
 	}
 	return 0

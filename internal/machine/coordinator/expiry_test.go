@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -29,11 +30,11 @@ func TestGetAfterTheExpiry(t *testing.T) {
 		b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{R: 1}})
 		return b.result()
 	}
-	if r := get(); r.Code != core.CodeOK || r.Set.Live()[0].Expires != put.Options.Expires {
+	if r := get(); r.Code != contract.CodeOK || r.Set.Live()[0].Expires != put.Options.Expires {
 		t.Errorf("before the end: %+v", r)
 	}
 	b.now.Wall += time.Minute
-	if r := get(); r.Code != core.CodeNotFound || len(r.Set.Live()) > 0 || r.Context.IsEmpty() {
+	if r := get(); r.Code != contract.CodeNotFound || len(r.Set.Live()) > 0 || r.Context.IsEmpty() {
 		t.Errorf("after the end: %+v", r)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -172,7 +173,7 @@ func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 	b.commit()
 	b.answer(b.take(owners[1]), &core.Applied{})
 	b.pass(2 * time.Second)
-	if got := b.result(); got.Code != core.CodeQuorum || got.Acknowledged != 2 || got.Fallbacks != 0 {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Acknowledged != 2 || got.Fallbacks != 0 {
 		t.Errorf("%+v", got)
 	}
 	for _, n := range fallbacks {
@@ -248,7 +249,7 @@ func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
 	a := version.Actor{Node: "e", Epoch: version.Epoch{Start: 3, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, a, version.Write{Data: []byte("hinted")})
 	b.answer(e, &core.ReadReply{Set: set})
-	if got := b.result(); got.Code != core.CodeOK || got.Fallbacks != 1 || got.Acknowledged != 2 || len(got.Set.Versions) != 1 {
+	if got := b.result(); got.Code != contract.CodeOK || got.Fallbacks != 1 || got.Acknowledged != 2 || len(got.Set.Versions) != 1 {
 		t.Errorf("%+v", got)
 	}
 	if len(b.sent) != 0 {
@@ -357,7 +358,7 @@ func TestOverwriteIsForwardedToTheFirstFallback(t *testing.T) {
 	if m := e.Msg.(*core.Forward); !m.Fallback {
 		t.Errorf("%+v", m)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Fallbacks: 2, Required: 2}})
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Fallbacks: 2, Required: 2}})
 	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 2 {
 		t.Errorf("%+v", got)
 	}
@@ -389,7 +390,7 @@ func TestWriteGoesToTheFallbackThatHasSpace(t *testing.T) {
 	for _, n := range list[:3] {
 		b.refuse(b.take(n))
 	}
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
 		t.Errorf("%+v", got)
 	}
 }

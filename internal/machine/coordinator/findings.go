@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -146,7 +147,7 @@ func (r *request) readAgain() outcome {
 	}
 	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
-		return finishWith(r.withoutVotes(core.CodeQuorum))
+		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	}
 	return then(restart)
 }
@@ -188,7 +189,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 	// The whole quorum decides. This node's own replica may have missed the value, and a delete would then leave it in
 	// place.
 	found := r.found.merged
-	if code := r.c.readClockCode(now, found, true); code != core.CodeOK {
+	if code := r.c.readClockCode(now, found, true); code != contract.CodeOK {
 		return core.NotExecuted(code), true
 	}
 	if r.repeat() != core.NoRepeat {
@@ -202,7 +203,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 		// Fewer than W owners are known to have the tombstone. If they lost it, the value would come back.
 		return result, false
 	}
-	result = t.Result(core.CodeNotFound, core.NotWritten)
+	result = t.Result(contract.CodeNotFound, core.NotWritten)
 	result.Context = r.found.merged.Clock
 	return result, true
 }
@@ -224,10 +225,10 @@ func (r *request) writeAfterRead(ended quorum.Verdict) outcome {
 // resultOfGet returns what a get has found. Values that have expired read as deleted.
 func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
 	merged := r.found.merged
-	if code := r.c.readClockCode(now, merged, r.Options.ByClock); code != core.CodeOK {
+	if code := r.c.readClockCode(now, merged, r.Options.ByClock); code != contract.CodeOK {
 		return core.NotExecuted(code)
 	}
-	result := t.Result(core.CodeOK, 0)
+	result := t.Result(contract.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock
 	result.Unconfirmed = r.Options.ForWrite && !r.readConfirms(merged)
 	if r.Options.Typed {
@@ -235,12 +236,12 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
 	}
 	var typ types.Type
 	if result.Set, typ = types.AsValues(merged, int64(now.Wall)); typ != types.Value {
-		result.Code = core.CodeWrongType
+		result.Code = contract.CodeWrongType
 		return result
 	}
 	switch len(result.Set.Live()) {
 	case 0:
-		result.Code = core.CodeNotFound
+		result.Code = contract.CodeNotFound
 	case 1:
 	default:
 		r.c.counters.Divergent++

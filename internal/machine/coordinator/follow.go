@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -163,7 +164,7 @@ func (t *following) settle(now core.Now, out *core.Out) outcome {
 		t.askForChanges(now, out)
 		return then(settle)
 	case t.answer == nil:
-		return t.end(now, core.CodeQuorum)
+		return t.end(now, contract.CodeQuorum)
 	case t.lacksQuorumPage():
 		return t.r.readQuorumPage(nil)
 	}
@@ -236,7 +237,7 @@ func (t *following) acceptAnswer() {
 func (t *following) compare(now core.Now, out *core.Out) outcome {
 	if t.comparison == nil || t.latest == nil || !t.comparison.take(t.latest) {
 		if len(t.left) == 0 {
-			return t.end(now, core.CodeOK)
+			return t.end(now, contract.CodeOK)
 		}
 		t.comparison, t.left = newStandbyCheck(t.next, t.left[0]), t.left[1:]
 	}
@@ -246,14 +247,14 @@ func (t *following) compare(now core.Now, out *core.Out) outcome {
 }
 
 // end answers the client with the events of the source, or with a code if there is none.
-func (t *following) end(now core.Now, code core.Code) outcome {
+func (t *following) end(now core.Now, code contract.Code) outcome {
 	if t.answer == nil || t.lacksQuorumPage() {
 		return finishWith(core.Result{Code: code, Required: 1})
 	}
 	if t.next == nil {
 		t.acceptAnswer()
 	}
-	m, result := t.answer, core.Result{Code: core.CodeOK, Acknowledged: 1, Required: 1}
+	m, result := t.answer, core.Result{Code: contract.CodeOK, Acknowledged: 1, Required: 1}
 	if q := t.r.quorumPage; q != nil {
 		result.Acknowledged, result.Required = q.result.Acknowledged, q.result.Required
 	}
@@ -262,7 +263,9 @@ func (t *following) end(now core.Now, code core.Code) outcome {
 	return finishWith(t.r.c.unlessWrongClock(now, m.Items, result))
 }
 
-func (t *following) expire(now core.Now, _ *core.Out) outcome { return t.end(now, core.CodeTimeout) }
+func (t *following) expire(now core.Now, _ *core.Out) outcome {
+	return t.end(now, contract.CodeTimeout)
+}
 
 func (t *following) due() time.Duration {
 	if t.r.own.State != quorum.Asked {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -241,17 +242,17 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	f.readClock(now, p, reply.Clock)
 	result := reply.Result
 	p.State = quorum.Failed
-	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
+	if result.Code == contract.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
 		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout)) // the next owners would run out of time too
 		return then(settle)
 	}
 	if result.Outcome == core.NotWritten {
 		r.forwards.notExecuted(p.Node)
-		if full, long := result.Code == core.CodeStorageFull, result.Code == core.CodeClockTooLong; full || long {
+		if full, long := result.Code == contract.CodeStorageFull, result.Code == contract.CodeClockTooLong; full || long {
 			r.refusals.full, r.refusals.longClock = r.refusals.full || full, r.refusals.longClock || long
 			return then(settle)
 		}
-		if result.Code == core.CodeNotFound && len(r.forwards.executors) > 0 { // a late answer: another node is executing the write
+		if result.Code == contract.CodeNotFound && len(r.forwards.executors) > 0 { // a late answer: another node is executing the write
 			return then(settle)
 		}
 	}
@@ -373,16 +374,16 @@ func (f *forwarding) askFallback(now core.Now, out *core.Out) (o outcome, found 
 
 // fail ends a write that no node takes.
 func (f *forwarding) fail() outcome {
-	code := core.CodeQuorum
+	code := contract.CodeQuorum
 	switch why := f.r.refusals; {
 	case why.overloaded:
-		code = core.CodeOverloaded
+		code = contract.CodeOverloaded
 	case why.longClock:
-		code = core.CodeClockTooLong
+		code = contract.CodeClockTooLong
 	case why.full:
-		code = core.CodeStorageFull
+		code = contract.CodeStorageFull
 	case why.searching:
-		code = core.CodeStale
+		code = contract.CodeStale
 	}
 	return finishWith(f.r.withoutVotes(code))
 }
@@ -392,7 +393,7 @@ func (f *forwarding) expire(core.Now, *core.Out) outcome {
 	case f.held != nil:
 		return finishWith(*f.held)
 	case f.r.refusals.searching:
-		return finishWith(f.r.withoutVotes(core.CodeStale))
+		return finishWith(f.r.withoutVotes(contract.CodeStale))
 	}
-	return finishWith(f.r.withoutVotes(core.CodeTimeout))
+	return finishWith(f.r.withoutVotes(contract.CodeTimeout))
 }

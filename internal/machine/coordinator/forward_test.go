@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -44,7 +45,7 @@ func TestNonOwnerForwardsToAnOwner(t *testing.T) {
 	if m.Options.WriteID != r.Options.WriteID || m.Start != 1 || e.Deadline != b.now.Mono+300*ms {
 		t.Errorf("forwarded %+v, deadline %v", m, e.Deadline)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
@@ -64,7 +65,7 @@ func TestForwardMovesOnAtOnceWhenItWasNotSent(t *testing.T) {
 		asked[e.To] = true
 		b.refuse(e)
 	}
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 2 {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -80,7 +81,7 @@ func TestForwardUnansweredIsUnknown(t *testing.T) {
 	if second.To == first.To || second.Msg.(*core.Forward).Options != want {
 		t.Errorf("the second forward goes to %s with %+v", second.To, second.Msg)
 	}
-	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: 2}})
+	b.answer(second, &core.Forwarded{Result: core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten, Required: 2}})
 	if got := b.result(); got.Outcome != core.Unknown {
 		t.Errorf("%+v; want unknown, because the first owner may have executed the write", got)
 	}
@@ -110,7 +111,7 @@ func TestForwardRefusedAsTooOldIsUnknown(t *testing.T) {
 		for range 3 {
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: c.why})
 		}
-		if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != c.want {
+		if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != c.want {
 			t.Errorf("refused as %v: %+v; want %v", c.why, got, c.want)
 		}
 	}
@@ -121,7 +122,7 @@ func TestForwardRefusedAsTooOldIsUnknown(t *testing.T) {
 func TestOverloadedIsNotWritten(t *testing.T) {
 	overloaded := []core.Message{
 		&core.Refused{Why: core.RefusedOverloaded},
-		&core.Forwarded{Result: core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}},
+		&core.Forwarded{Result: core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}},
 	}
 	for _, last := range overloaded {
 		for _, first := range []core.Refusal{core.RefusedInvalid, core.RefusedStart} {
@@ -132,9 +133,9 @@ func TestOverloadedIsNotWritten(t *testing.T) {
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: first})
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedOverloaded})
 			b.answer(b.take(b.sent[0].To), last)
-			want := core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}
+			want := core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}
 			if first == core.RefusedStart {
-				want = core.Result{Code: core.CodeQuorum, Outcome: core.Unknown}
+				want = core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
 			}
 			if got := b.result(); got.Code != want.Code || got.Outcome != want.Outcome || want.Outcome == core.Unknown && got.Required != 2 {
 				t.Errorf("%v, then %+v: %+v; want %v, %v", first, last, got, want.Code, want.Outcome)
@@ -165,7 +166,7 @@ func TestForwardRefusedByALaterStartGoesToAnotherOwner(t *testing.T) {
 	}
 	b.answer(second, &core.Refused{Why: core.RefusedStart})
 	b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedStart})
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.Unknown {
 		t.Errorf("refused by the next start of every owner: %+v", got)
 	}
 }
@@ -175,7 +176,7 @@ func TestLateAnswerToAForwardCounts(t *testing.T) {
 	b.submit(b.put(false))
 	first := b.take(b.sent[0].To)
 	b.pass(400 * ms)
-	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
 	b.silent() // the second owner may still begin the write
 	b.pass(200 * ms)
 	if got := b.result(); got.Outcome != core.Written {
@@ -424,7 +425,7 @@ func TestUnsentForwardWasNotExecuted(t *testing.T) {
 	b := newBench(t, "f", 6)
 	owner, _ := b.refusedByAll(b.put(false), core.RefusedInvalid)
 	b.refuse(b.take(owner))
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
 		t.Errorf("%+v", got)
 	}
 }
@@ -472,7 +473,7 @@ func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
 			refused = m.Attempt
 			b.answer(e, &core.Refused{Why: core.RefusedOverloaded})
 		}
-		if got := b.result(); got.Code != core.CodeOverloaded || got.Outcome != core.NotWritten {
+		if got := b.result(); got.Code != contract.CodeOverloaded || got.Outcome != core.NotWritten {
 			t.Errorf("%+v", got)
 		}
 	}

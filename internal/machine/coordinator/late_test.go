@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -106,7 +107,7 @@ func TestNextOwnerIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
 func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
 	b := forwardsWithClocks(t)
 	done := func(e core.Envelope) {
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}, Clock: b.peerClock()})
+		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, Clock: b.peerClock()})
 		b.result()
 	}
 	b.submit(b.put(false))
@@ -160,7 +161,7 @@ func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 	first := b.take(b.sent[0].To)
 	had := first.Msg.(*core.Forward).BeginBy - b.peerClock()
 	b.pass(250 * ms)
-	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, Clock: b.peerClock()})
+	b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}, Clock: b.peerClock()})
 	if has := b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock(); has < had+200*ms {
 		t.Errorf("the first owner had %v, and the next one has %v", had, has)
 	}
@@ -210,7 +211,7 @@ func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 		t.Errorf("the owner has %v", m.BeginBy-b.peerClock())
 	}
 	b.pass(300 * ms)
-	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.Unknown || len(b.sent) > 0 {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown || len(b.sent) > 0 {
 		t.Errorf("%+v; sent to %v", got, b.targets())
 	}
 }
@@ -221,7 +222,7 @@ func TestClockInAnAnswerAfterAPauseIsNotUsed(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.submit(b.put(false))
 	owner := b.sent[0].To
-	answer := &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}, Clock: b.peerClock()}
+	answer := &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, Clock: b.peerClock()}
 	b.asksClocks = true
 	b.now.Mono += 20 * time.Second
 	b.answer(b.take(owner), answer)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -29,7 +30,7 @@ func TestLeavingNodeStoresNoHints(t *testing.T) {
 	if m, ok := e.Msg.(*core.Forward); !ok || !m.Fallback {
 		t.Fatalf("the fallback gets %+v", e.Msg)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
@@ -51,7 +52,7 @@ func TestWriteFailsWithoutFallbacks(t *testing.T) {
 	for range owners { // they are asked last, because they may be alive
 		b.refuse(b.take(b.sent[0].To))
 	}
-	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
 		t.Errorf("%+v", got)
 	}
 	if kept := b.hintOwners(r.Key.Name()); kept != nil {

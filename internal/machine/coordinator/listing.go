@@ -3,6 +3,7 @@ package coordinator
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -48,7 +49,7 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
 	r.calls.release(out)
 	if r.Options.R > at.OwnerCount() {
-		return l.end(now, core.Result{Code: core.CodeQuorum, Required: r.Options.R}, out)
+		return l.end(now, core.Result{Code: contract.CodeQuorum, Required: r.Options.R}, out)
 	}
 	r.calls.addOwners(r.partition, at)
 	c.rank(r.calls.peers)
@@ -170,9 +171,9 @@ func (l *listing) settle(now core.Now, out *core.Out) outcome {
 	}
 	switch votes := l.votes(); votes.Verdict() {
 	case quorum.Won:
-		return l.end(now, votes.Result(core.CodeOK, 0), out)
+		return l.end(now, votes.Result(contract.CodeOK, 0), out)
 	case quorum.Lost:
-		return l.end(now, votes.Result(core.CodeQuorum, 0), out)
+		return l.end(now, votes.Result(contract.CodeQuorum, 0), out)
 	case quorum.Undecided:
 	}
 	before := r.own.State
@@ -186,7 +187,7 @@ func (l *listing) settle(now core.Now, out *core.Out) outcome {
 func (l *listing) votes() quorum.Tally { return l.r.quorum().Count(l.r.c.view.ReadLayout()) }
 
 func (l *listing) expire(now core.Now, out *core.Out) outcome {
-	return l.end(now, l.votes().Result(core.CodeTimeout, 0), out)
+	return l.end(now, l.votes().Result(contract.CodeTimeout, 0), out)
 }
 
 // relayout starts the page over if the owners may be others.
@@ -200,7 +201,7 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 
 // end answers the client.
 func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
-	if result.Code == core.CodeOK {
+	if result.Code == contract.CodeOK {
 		result.Page, result.UnconfirmedItems = l.merged, l.unconfirmed()
 	}
 	if q := l.r.quorumPage; q != nil && result.Page != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -70,7 +71,7 @@ func listed(done bool, keys ...core.Key) *core.Listed {
 func (b *bench) wantPage(done bool, through core.Key, want ...core.Key) core.Result {
 	b.t.Helper()
 	r := b.result()
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		b.t.Fatalf("%+v", r)
 	}
 	var got []core.Key
@@ -148,7 +149,7 @@ func TestListNeedsFilledOwners(t *testing.T) {
 			}
 			b.answer(third, &core.Refused{Why: core.RefusedInvalid})
 			r := b.result()
-			if strict := quorum == core.QuorumStrict; strict && r.Code != core.CodeQuorum || !strict && (r.Code != core.CodeOK || r.Unfilled != 1) {
+			if strict := quorum == core.QuorumStrict; strict && r.Code != contract.CodeQuorum || !strict && (r.Code != contract.CodeOK || r.Unfilled != 1) {
 				t.Errorf("%v, with one filled owner: %+v", quorum, r)
 			}
 		}
@@ -225,16 +226,16 @@ func TestListWithoutAQuorumFails(t *testing.T) {
 			b.refuse(b.take(b.sent[0].To))
 		}
 	}
-	if r := b.result(); r.Code != core.CodeQuorum || r.Page != nil || r.Acknowledged != 1 || r.Required != 2 {
+	if r := b.result(); r.Code != contract.CodeQuorum || r.Page != nil || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
 	b.list(p, core.Key{}, core.Options{R: 4}, core.ListOptions{})
-	if r := b.result(); r.Code != core.CodeQuorum || r.Required != 4 {
+	if r := b.result(); r.Code != contract.CodeQuorum || r.Required != 4 {
 		t.Errorf("with R=4: %+v", r)
 	}
 	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
 	b.pass(2 * time.Second)
-	if r := b.result(); r.Code != core.CodeTimeout || r.Acknowledged != 1 {
+	if r := b.result(); r.Code != contract.CodeTimeout || r.Acknowledged != 1 {
 		t.Errorf("without an answer: %+v", r)
 	}
 }
@@ -296,7 +297,7 @@ func TestListNeedsALayout(t *testing.T) {
 	b.Coordinator.view = &core.View{Self: "a"}
 	b.SubmitBulk(&core.Request{Op: core.OpList}, &b.out)
 	b.collect()
-	if r := b.result(); r.Code != core.CodeNotReady {
+	if r := b.result(); r.Code != contract.CodeNotReady {
 		t.Errorf("without a layout: %+v", r)
 	}
 }
@@ -326,7 +327,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b.pass(1959 * ms)
 	b.silent()
 	b.pass(2 * ms)
-	if len(b.replies) != 2 || b.replies[0].Result.Code != core.CodeTimeout || b.replies[1].Result.Code != core.CodeOverloaded {
+	if len(b.replies) != 2 || b.replies[0].Result.Code != contract.CodeTimeout || b.replies[1].Result.Code != contract.CodeOverloaded {
 		t.Errorf("at their deadlines: %+v", b.replies)
 	}
 	b.replies = nil
@@ -334,7 +335,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	for range maxWaitingBulk + 2 {
 		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
 	}
-	if r := b.result(); r.Code != core.CodeOverloaded {
+	if r := b.result(); r.Code != contract.CodeOverloaded {
 		t.Errorf("above the limit: %+v", r)
 	}
 	b.Abandon(&b.out)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -36,7 +37,7 @@ func emptyDatacentreRead(t *testing.T) string {
 	actor := version.Actor{Node: "x", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("x")})
 	b.answer(b.take(b.targets()[0]), &core.ReadReply{Set: set})
-	if r := b.result(); r.Code != core.CodeOK {
+	if r := b.result(); r.Code != contract.CodeOK {
 		return fmt.Sprintf("the client gets %v", r.Code)
 	}
 	return ""
@@ -55,7 +56,7 @@ func TestEmptyDatacentreAnswersAlone(t *testing.T) {
 		for others == core.Alive && b.limiter.Running() > 0 {
 			b.pass(10 * time.Millisecond)
 		}
-		if r := b.result(); r.Code != core.CodeNotFound {
+		if r := b.result(); r.Code != contract.CodeNotFound {
 			t.Errorf("the other datacentre looks %v, and the client gets %+v", others, r)
 		}
 	}

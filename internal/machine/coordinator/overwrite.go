@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -116,7 +117,7 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bo
 		For: w.hintsFor(), Key: r.Key, Context: c.known.Clock, Known: c.known, Earlier: core.EarlierIncomplete, Wall: int64(now.Wall),
 		Write: version.Write{ID: id, Timestamp: first.Timestamp, Expires: r.Options.Expires, Data: value},
 	}, out)
-	if res.Code != core.CodeOK {
+	if res.Code != contract.CodeOK {
 		r.answer(now, core.Result{Code: res.Code, Outcome: core.Unknown}, out)
 		return w.end(now, out), true
 	}

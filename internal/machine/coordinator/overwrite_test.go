@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -115,7 +116,7 @@ func TestRepeatTellsByLivesWhatHasFollowed(t *testing.T) {
 func incremented(t *testing.T, set version.Siblings, at time.Duration) version.Siblings {
 	t.Helper()
 	r, code := increment(5).Apply(set, types.Stamp{Actor: version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: int64(at)})
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		t.Fatal(code)
 	}
 	return r.Set
@@ -276,7 +277,7 @@ func TestGetShowsSiblingsThatStay(t *testing.T) {
 		b.submit(b.getOwned())
 		b.answer(b.take("b"), &core.ReadReply{Set: both})
 		then(b, both)
-		if got := b.result(); got.Code != core.CodeOK || len(got.Set.Versions) != 2 {
+		if got := b.result(); got.Code != contract.CodeOK || len(got.Set.Versions) != 2 {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -58,7 +59,7 @@ func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
 	case c.limiter.MayBegin(now.Mono, q.Connection):
 		c.admit(now, q, out)
 	case c.checkReady(now, q, out):
-		if code := c.limiter.Add(now.Mono, q); code != core.CodeOK {
+		if code := c.limiter.Add(now.Mono, q); code != contract.CodeOK {
 			c.counters.Limits[core.LimitUnderWay]++
 			c.refuseRequest(q, code, out)
 		}
@@ -73,7 +74,7 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 	q.Timing.Charge(now.Mono, core.CauseQueue)
 	r := c.prepare(now, q)
 	if r == nil {
-		c.refuseRequest(q, core.CodeOverloaded, out)
+		c.refuseRequest(q, contract.CodeOverloaded, out)
 		return
 	}
 	if r.limited = q.Op != core.OpWatch; r.limited {
@@ -90,12 +91,12 @@ func (c *Coordinator) checkReady(now core.Now, q *core.Request, out *core.Out) b
 	may := c.mayBegin(now, q)
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
-		c.refuseRequest(q, core.CodeNotReady, out)
+		c.refuseRequest(q, contract.CodeNotReady, out)
 	case c.Backlog(now).IsLate(now.Mono, q.Arrived, q.Deadline):
-		c.refuseExpired(q, core.CodeOverloaded, out)
-	case may == core.CodeNotReady:
+		c.refuseExpired(q, contract.CodeOverloaded, out)
+	case may == contract.CodeNotReady:
 		c.awaitClock(now, q, out)
-	case may != core.CodeOK:
+	case may != contract.CodeOK:
 		c.refuseRequest(q, may, out)
 	default:
 		return true
@@ -110,7 +111,7 @@ func hasGivenUp(q *core.Request, out *core.Out) bool {
 		q.Client = nil
 		return false
 	}
-	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
+	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(contract.CodeTimeout)})
 	return true
 }
 
@@ -121,11 +122,11 @@ func (c *Coordinator) isOfOtherCluster(q *core.Request) bool {
 }
 
 // mayBegin returns why a write that needs a right clock cannot begin, or CodeOK.
-func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
+func (c *Coordinator) mayBegin(now core.Now, q *core.Request) contract.Code {
 	if q.NeedsClock() {
 		return c.writeClockCode(now, q)
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // admitQueued admits the requests that wait, as far as the limit allows it.
@@ -134,7 +135,7 @@ func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
 		switch q, code, ok := c.limiter.Next(now.Mono); {
 		case !ok:
 			return
-		case code == core.CodeOK:
+		case code == contract.CodeOK:
 			c.admit(now, q, out)
 		default:
 			c.refuseExpired(q, code, out)
@@ -144,8 +145,8 @@ func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
 
 // refuseLate refuses the requests that have waited for too long.
 func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
-	c.limiter.RefuseLate(now.Mono, func(q *core.Request, code core.Code) { c.refuseExpired(q, code, out) })
-	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
+	c.limiter.RefuseLate(now.Mono, func(q *core.Request, code contract.Code) { c.refuseExpired(q, code, out) })
+	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, contract.CodeNotReady, out) })
 }
 
 // refuseLate removes the requests that have waited for too long, and returns their number.
@@ -168,12 +169,12 @@ func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) 
 }
 
 // refuseRequest answers a client's request that is not begun.
-func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.Out) {
+func (c *Coordinator) refuseRequest(q *core.Request, code contract.Code, out *core.Out) {
 	c.answerClient(q, core.NotExecuted(code), out)
 }
 
 // refuseExpired is refuseRequest for a request that has waited for too long.
-func (c *Coordinator) refuseExpired(q *core.Request, code core.Code, out *core.Out) {
+func (c *Coordinator) refuseExpired(q *core.Request, code contract.Code, out *core.Out) {
 	c.counters.ExpiredRequests++
 	c.refuseRequest(q, code, out)
 }
@@ -187,12 +188,12 @@ func (c *Coordinator) allWaiting() [5][]*core.Request {
 func (c *Coordinator) Abandon(out *core.Out) {
 	for _, waiting := range c.allWaiting() {
 		for _, q := range waiting {
-			c.refuseRequest(q, core.CodeStopped, out)
+			c.refuseRequest(q, contract.CodeStopped, out)
 		}
 	}
 	for _, r := range c.slots {
 		if r.isRunning() && !r.replied && r.from == nil {
-			c.answerClient(r.Request, core.Result{Code: core.CodeStopped, Outcome: core.Unknown}, out)
+			c.answerClient(r.Request, core.Result{Code: contract.CodeStopped, Outcome: core.Unknown}, out)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -49,12 +50,12 @@ func (b *bench) finish(n int) {
 	b.t.Fatalf("put %d has not started", n)
 }
 
-func (b *bench) wantReplies(want map[core.ReqID]core.Code) {
+func (b *bench) wantReplies(want map[core.ReqID]contract.Code) {
 	b.t.Helper()
-	got := map[core.ReqID]core.Code{}
+	got := map[core.ReqID]contract.Code{}
 	for _, r := range b.replies {
 		got[r.Request.Req] = r.Result.Code
-		if r.Result.Code != core.CodeOK && r.Result.Outcome != core.NotWritten {
+		if r.Result.Code != contract.CodeOK && r.Result.Outcome != core.NotWritten {
 			b.t.Errorf("put %d: %+v", r.Request.Req, r.Result)
 		}
 	}
@@ -71,22 +72,22 @@ func TestRequestsAboveTheLimitWait(t *testing.T) {
 	for n := 1; n <= 4; n++ {
 		b.submitPut(n, 2*time.Second)
 	}
-	b.wantReplies(map[core.ReqID]core.Code{})
+	b.wantReplies(map[core.ReqID]contract.Code{})
 	if got := b.started(); got != " key-1 key-2" || b.Waiting() != 2 {
 		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
 	b.finish(2)
-	b.wantReplies(map[core.ReqID]core.Code{2: core.CodeOK})
+	b.wantReplies(map[core.ReqID]contract.Code{2: contract.CodeOK})
 	if got := b.started(); got != " key-1 key-2 key-3" || b.Waiting() != 1 {
 		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
 	b.submitPut(5, 2*time.Second) // behind the one that waits
 	b.finish(1)
 	b.finish(3)
-	b.wantReplies(map[core.ReqID]core.Code{1: core.CodeOK, 3: core.CodeOK})
+	b.wantReplies(map[core.ReqID]contract.Code{1: contract.CodeOK, 3: contract.CodeOK})
 	b.finish(4)
 	b.finish(5)
-	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOK, 5: core.CodeOK})
+	b.wantReplies(map[core.ReqID]contract.Code{4: contract.CodeOK, 5: contract.CodeOK})
 	if b.Waiting() != 0 || b.limiter.Running() != 0 {
 		t.Errorf("%d wait, %d run", b.Waiting(), b.limiter.Running())
 	}
@@ -99,7 +100,7 @@ func TestBurstWaits(t *testing.T) {
 	for n := range burst {
 		b.submitPut(n, 2*time.Second)
 	}
-	if b.wantReplies(map[core.ReqID]core.Code{}); b.Active() != admission.IdleRunning || b.Waiting() != burst-admission.IdleRunning {
+	if b.wantReplies(map[core.ReqID]contract.Code{}); b.Active() != admission.IdleRunning || b.Waiting() != burst-admission.IdleRunning {
 		t.Errorf("%d run, %d wait", b.Active(), b.Waiting())
 	}
 }
@@ -114,7 +115,7 @@ func TestRequestWaitsWhileItCanBeAnswered(t *testing.T) {
 	for n := 1; n <= last; n++ {
 		b.pass(50 * ms)
 		b.finish(n)
-		b.wantReplies(map[core.ReqID]core.Code{core.ReqID(n): core.CodeOK})
+		b.wantReplies(map[core.ReqID]contract.Code{core.ReqID(n): contract.CodeOK})
 	}
 }
 
@@ -127,11 +128,11 @@ func TestLongWaitsAreRefused(t *testing.T) {
 	b.submitPut(3, time.Second)
 	b.submitPut(4, 200*ms)
 	b.pass(180 * ms)
-	b.wantReplies(map[core.ReqID]core.Code{})
+	b.wantReplies(map[core.ReqID]contract.Code{})
 	b.pass(1 * ms)
-	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOverloaded})
+	b.wantReplies(map[core.ReqID]contract.Code{4: contract.CodeOverloaded})
 	b.pass(720 * ms)
-	b.wantReplies(map[core.ReqID]core.Code{3: core.CodeOverloaded})
+	b.wantReplies(map[core.ReqID]contract.Code{3: contract.CodeOverloaded})
 	var c core.Counters
 	if b.Count(&c); c.ExpiredRequests != 2 || b.Waiting() != 0 {
 		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, b.Waiting())
@@ -150,7 +151,7 @@ func TestWaitEndsBeforeBeginBy(t *testing.T) {
 	b.submit(core.Request{Req: 2, Op: core.OpPut, Key: newKey("key-2"), Value: []byte("v"), BeginBy: b.now.Mono + 100*ms})
 	b.submitPut(3, 2*time.Second)
 	b.pass(99 * ms)
-	b.wantReplies(map[core.ReqID]core.Code{2: core.CodeTimeout})
+	b.wantReplies(map[core.ReqID]contract.Code{2: contract.CodeTimeout})
 	b.finish(1)
 	if got := b.started(); got != " key-1 key-3" {
 		t.Errorf("%s have started", got)
@@ -163,7 +164,7 @@ func TestWrongClockIsRefusedBeforeTheWait(t *testing.T) {
 	b.submitPut(1, 2*time.Second)
 	b.clockView(core.ClockWrong)
 	b.submit(b.expiring())
-	if r := b.result(); r.Code != core.CodeWrongClock || b.Waiting() != 0 {
+	if r := b.result(); r.Code != contract.CodeWrongClock || b.Waiting() != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -186,7 +187,7 @@ func TestAbandonedRequestIsNotStarted(t *testing.T) {
 	b.submitPut(4, 2*time.Second)
 	goes.gone = true
 	b.finish(1)
-	b.wantReplies(map[core.ReqID]core.Code{1: core.CodeOK, 3: core.CodeTimeout})
+	b.wantReplies(map[core.ReqID]contract.Code{1: contract.CodeOK, 3: contract.CodeTimeout})
 	if got := b.started(); got != " key-1 key-2 key-4" {
 		t.Errorf("%s have started", got)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -114,7 +115,7 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 		return t.askFurther(now, out)
 	case verdict == quorum.Lost:
 		r.c.countQuorum(core.QuorumRead, quorum.Lost, votes)
-		return finishWith(votes.Result(core.CodeQuorum, core.NotWritten))
+		return finishWith(votes.Result(contract.CodeQuorum, core.NotWritten))
 	case t.mayAskOtherDatacentre() && t.otherDatacentre.awaits(now, r, votes, out):
 		return then(wait)
 	case r.lacksSeen():
@@ -168,9 +169,9 @@ func (t *reading) askAll(now core.Now, out *core.Out) {
 func (t *reading) expire(core.Now, *core.Out) outcome {
 	r := t.r
 	verdict, votes := r.quorum().Decide(r.layouts())
-	code := core.CodeTimeout
+	code := contract.CodeTimeout
 	if r.lacksSeen() && (r.found.searches > 0 || verdict == quorum.Won) {
-		code = core.CodeStale
+		code = contract.CodeStale
 	}
 	r.c.countQuorum(core.QuorumRead, quorum.Undecided, votes)
 	return finishWith(votes.Result(code, core.NotWritten))

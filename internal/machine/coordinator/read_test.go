@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -67,7 +68,7 @@ func TestReadEndsWithOwnHints(t *testing.T) {
 	owners, _ := b.preference(key)
 	b.believe(core.Dead, slices.DeleteFunc(owners, func(n id.Node) bool { return n == first.To })...)
 	b.refuse(second)
-	if r := b.result(); r.Code != core.CodeNotFound || r.Fallbacks != 1 {
+	if r := b.result(); r.Code != contract.CodeNotFound || r.Fallbacks != 1 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -88,7 +89,7 @@ func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 	b.answer(asked, &core.ReadReply{Same: known + 1})
 	b.silent()
 	b.answer(asked, &core.ReadReply{Same: known})
-	if r := b.result(); r.Code != core.CodeOK || !r.Set.Equal(set) {
+	if r := b.result(); r.Code != contract.CodeOK || !r.Set.Equal(set) {
 		t.Errorf("the result is %+v", r)
 	}
 }
@@ -110,7 +111,7 @@ func TestAnswerWithoutASetCountsAfterOwnHints(t *testing.T) {
 		t.Fatalf("the read has the digest %x; want that of no versions", known)
 	}
 	b.answer(asked, &core.ReadReply{Same: known})
-	if r := b.result(); r.Code != core.CodeOK || !r.Set.Equal(hinted) {
+	if r := b.result(); r.Code != contract.CodeOK || !r.Set.Equal(hinted) {
 		t.Errorf("the result is %+v", r)
 	}
 }

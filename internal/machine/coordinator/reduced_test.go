@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -20,7 +21,7 @@ func newReducingBench(t *testing.T, self id.Node, nodes int) *bench {
 func (b *bench) wantReduced(acknowledged, byFallbacks int) core.Result {
 	b.t.Helper()
 	r := b.result()
-	if r.Code != core.CodeOK && r.Code != core.CodeNotFound || r.Acknowledged != acknowledged || r.Fallbacks != byFallbacks || r.Required != 2 {
+	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound || r.Acknowledged != acknowledged || r.Fallbacks != byFallbacks || r.Required != 2 {
 		b.t.Errorf("%+v; want a success with %d of 2 votes, %d of fallbacks", r, acknowledged, byFallbacks)
 	}
 	return r
@@ -108,7 +109,7 @@ func TestChosenQuorumsAreNotReduced(t *testing.T) {
 			b.submit(r)
 			b.commit()
 			b.pass(2 * time.Second)
-			if got := b.result(); got.Code != core.CodeQuorum && got.Code != core.CodeTimeout {
+			if got := b.result(); got.Code != contract.CodeQuorum && got.Code != contract.CodeTimeout {
 				t.Errorf("%v with %s: %+v", op, name, got)
 			}
 		}
@@ -135,7 +136,7 @@ func TestFullOwnersDoNotReduceAQuorum(t *testing.T) {
 	b.commit()
 	b.refuseFull(b.take("b"))
 	b.refuseFull(b.take("c"))
-	if got := b.result(); got.Code != core.CodeStorageFull {
+	if got := b.result(); got.Code != contract.CodeStorageFull {
 		t.Errorf("%+v", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -150,7 +151,7 @@ func eachLayout(t *testing.T) string {
 		t.Error("the write is acknowledged with one vote of the older layout")
 	}
 	b.answer(b.take("y"), &core.Applied{})
-	if got := b.result(); got.Code != core.CodeOK {
+	if got := b.result(); got.Code != contract.CodeOK {
 		t.Errorf("the write ends with %v", got.Code)
 	}
 	return ""
@@ -178,7 +179,7 @@ func foreignResult(t *testing.T) string {
 	b.submit(r)
 	e := b.take(b.sent[0].To)
 	e.Stamp = core.Stamp{Layout: ring.Name{Number: 3}, Phase: core.PhaseCopy}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
 	if len(b.sent) > 0 {
 		return "the increment is executed, and sent to another owner"
 	}
@@ -208,7 +209,7 @@ func TestReadNeedsTheDatacentreThatCopies(t *testing.T) {
 	}
 	b.answer(b.take("x"), &core.ReadReply{})
 	b.answer(b.take("y"), &core.ReadReply{})
-	if got := b.result(); got.Code != core.CodeNotFound {
+	if got := b.result(); got.Code != contract.CodeNotFound {
 		t.Errorf("the read ends with %v", got.Code)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -296,7 +297,7 @@ func (t *repairing) settleBlocking(now core.Now, out *core.Out) outcome {
 		return t.end(now, r.resultOfGet(now, votes))
 	case quorum.Lost:
 		r.c.countQuorum(core.QuorumRepair, verdict, votes)
-		return t.end(now, votes.Result(core.CodeQuorum, core.NotWritten))
+		return t.end(now, votes.Result(contract.CodeQuorum, core.NotWritten))
 	case quorum.Undecided:
 	}
 	next := r.calls.inState(quorum.Idle)
@@ -313,7 +314,7 @@ func (t *repairing) expire(now core.Now, _ *core.Out) outcome {
 	}
 	votes := t.votes()
 	t.r.c.countQuorum(core.QuorumRepair, quorum.Undecided, votes)
-	return t.end(now, votes.Result(core.CodeTimeout, core.NotWritten))
+	return t.end(now, votes.Result(contract.CodeTimeout, core.NotWritten))
 }
 
 // relayout ends repairs after the answer, since the owners may be others. A blocking read starts over.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -83,7 +84,7 @@ func TestReadRepairsOwnersThatAreBehind(t *testing.T) {
 	b.answer(two, &core.ReadReply{Set: newer})
 	b.silent()
 	b.answer(three, &core.ReadReply{Set: merged(t, newer, beside)})
-	if r := b.result(); r.Code != core.CodeOK || len(r.Set.Versions) != 2 {
+	if r := b.result(); r.Code != contract.CodeOK || len(r.Set.Versions) != 2 {
 		t.Fatalf("%+v", r)
 	}
 	want := merged(t, newer, beside)
@@ -284,7 +285,7 @@ func TestBlockingReadWaitsForROwners(t *testing.T) {
 	b.answer(one, &core.Applied{}) // a duplicate: this owner got no repair
 	b.silent()
 	b.answer(e, &core.Applied{})
-	if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 || r.Required != 2 || !r.Set.Equal(set) {
+	if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 || r.Required != 2 || !r.Set.Equal(set) {
 		t.Errorf("%+v", r)
 	}
 	b.counted(core.RepairReport{Sent: 1, Waited: 1})
@@ -299,7 +300,7 @@ func TestBlockingReadOfEqualOwnersAnswersAtOnce(t *testing.T) {
 	b.get(b.key(false), core.Options{Repair: core.RepairBlocking})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.answer(b.read(), &core.ReadReply{Set: set})
-	if r := b.result(); r.Code != core.CodeNotFound || r.Acknowledged != 2 {
+	if r := b.result(); r.Code != contract.CodeNotFound || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}
 	b.counted(core.RepairReport{})
@@ -323,7 +324,7 @@ func TestBlockingReadRepairsTheNextOwner(t *testing.T) {
 		t.Fatalf("%s is asked again", third)
 	}
 	b.answer(e, &core.Applied{})
-	if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 {
+	if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}
 	b.sent = nil
@@ -332,7 +333,7 @@ func TestBlockingReadRepairsTheNextOwner(t *testing.T) {
 	b.answer(one, &core.ReadReply{Set: set})
 	b.answer(two, &core.ReadReply{})
 	b.pass(3 * time.Second)
-	if r := b.result(); r.Code != core.CodeTimeout && r.Code != core.CodeQuorum || r.Acknowledged != 1 || r.Required != 2 {
+	if r := b.result(); r.Code != contract.CodeTimeout && r.Code != contract.CodeQuorum || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -346,7 +347,7 @@ func TestBlockingReadWaitsForItsOwnDisk(t *testing.T) {
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.silent()
 	b.commit()
-	if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 {
+	if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}
 	b.counted(core.RepairReport{Own: 1, Waited: 1})
@@ -367,13 +368,13 @@ func TestBlockingReadOnAFullNode(t *testing.T) {
 		}
 		if room {
 			b.answer(third, &core.Applied{})
-			if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 {
+			if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 {
 				t.Errorf("%+v", r)
 			}
 			continue
 		}
 		b.refuseFull(third)
-		if r := b.result(); r.Code != core.CodeQuorum || r.Acknowledged != 1 || r.Required != 2 {
+		if r := b.result(); r.Code != contract.CodeQuorum || r.Acknowledged != 1 || r.Required != 2 {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -405,7 +406,7 @@ func TestBlockingReadUsesLateAnswers(t *testing.T) {
 			b.silent()
 			b.answer(e, &core.Applied{})
 		}
-		if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 || !r.Set.Equal(set) {
+		if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 || !r.Set.Equal(set) {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -426,7 +427,7 @@ func TestBlockingReadCountsOwnersOnly(t *testing.T) {
 		b.refuse(e)
 	}
 	b.pass(3 * time.Second)
-	if r := b.result(); r.Code != core.CodeQuorum && r.Code != core.CodeTimeout || r.Fallbacks != 0 {
+	if r := b.result(); r.Code != contract.CodeQuorum && r.Code != contract.CodeTimeout || r.Fallbacks != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -459,7 +460,7 @@ func TestBlockingReadRestartsWithANewLayout(t *testing.T) {
 		}
 		b.answer(e, &core.Applied{})
 	}
-	if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 {
+	if r := b.result(); r.Code != contract.CodeOK || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -207,9 +208,9 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	if len(r.forwards.executors) > 0 && result.Outcome == core.NotWritten {
 		result.Outcome = core.Unknown
 	}
-	saysNotWritten := result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong || result.Code == core.CodeNotFound
+	saysNotWritten := result.Code == contract.CodeOverloaded || result.Code == contract.CodeClockTooLong || result.Code == contract.CodeNotFound
 	if result.Outcome == core.Unknown && saysNotWritten {
-		result.Code, result.Required = core.CodeQuorum, r.rule.Need(c.view.ReadLayout())
+		result.Code, result.Required = contract.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
 	r.noteReplied()
 	searched := r.found.searches > 0                                            // it took long because of what its client has seen, not because of the load
@@ -250,7 +251,7 @@ func (r *request) noteReplied() {
 }
 
 // withoutVotes returns the result of a write that has ended before any node has voted.
-func (r *request) withoutVotes(code core.Code) core.Result {
+func (r *request) withoutVotes(code contract.Code) core.Result {
 	return quorum.Tally{Need: r.rule.Need(r.c.view.ReadLayout())}.Result(code, core.NotWritten)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -31,18 +32,18 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 	owners := c.view.ReadLayout().Owners(r.partition)
 	code := c.mayBegin(now, r.Request)
 	switch {
-	case code != core.CodeOK:
+	case code != contract.CodeOK:
 	case len(c.view.Layouts.Live) > 1 || len(c.view.OtherDatacentres) > 0:
-		code = core.CodeUnsupported
+		code = contract.CodeUnsupported
 	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
-		code = core.CodeQuorum
+		code = contract.CodeQuorum
 	case !c.view.MayRelyOnMembers(), r.ownsRead() && r.lacksConfirmedOwners():
 		// These may not be the present owners. The client writes key by key, with its own quorum.
-		code = core.CodeQuorum
+		code = contract.CodeQuorum
 	default:
 		code = t.mint(now)
 	}
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		return r.endBulk(now, t.slot, core.NotExecuted(code), admission.MessageCost, out)
 	}
 	for _, n := range owners {
@@ -53,20 +54,20 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 }
 
 // mint fills the slice.
-func (t *restoring) mint(now core.Now) core.Code {
+func (t *restoring) mint(now core.Now) contract.Code {
 	c := t.r.c
 	t.slice.Items = make([]core.Item, len(t.r.Slice))
 	for i, k := range t.r.Slice {
 		set, code := c.local.MintNew(core.LocalWrite{
 			Key: k.Key, Write: k.Writes[0], More: k.Writes[1:], Wall: int64(now.Wall),
 		})
-		if code != core.CodeOK {
+		if code != contract.CodeOK {
 			return code
 		}
 		t.slice.Items[i] = core.Item{Key: k.Key, Set: set}
 		t.bytes += k.Key.Len() + set.Size()
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 func (t *restoring) message(core.Now, *peer) (core.Message, int) { return &t.slice, t.bytes }
@@ -85,17 +86,17 @@ func (t *restoring) settle(now core.Now, out *core.Out) outcome {
 	if t.r.awaitsAnswer() {
 		return then(wait)
 	}
-	return t.end(now, core.CodeQuorum, out)
+	return t.end(now, contract.CodeQuorum, out)
 }
 
 func (t *restoring) expire(now core.Now, out *core.Out) outcome {
-	return t.end(now, core.CodeTimeout, out)
+	return t.end(now, contract.CodeTimeout, out)
 }
 
 // end answers the client. If an owner has not acknowledged the slice, the result has the given code.
-func (t *restoring) end(now core.Now, failure core.Code, out *core.Out) outcome {
+func (t *restoring) end(now core.Now, failure contract.Code, out *core.Out) outcome {
 	peers := t.r.calls.peers
-	result := core.Result{Code: core.CodeOK, Outcome: core.Written, Required: len(peers)}
+	result := core.Result{Code: contract.CodeOK, Outcome: core.Written, Required: len(peers)}
 	for i := range peers {
 		if peers[i].State == quorum.Done {
 			result.Acknowledged++

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -51,7 +52,7 @@ func TestSliceNeedsAllOwners(t *testing.T) {
 			}
 			b.answer(e, &core.Applied{})
 		}
-		if r := b.result(); r.Code != core.CodeOK || r.Outcome != core.Written || len(b.sent) > 0 {
+		if r := b.result(); r.Code != contract.CodeOK || r.Outcome != core.Written || len(b.sent) > 0 {
 			t.Errorf("owner: %t; the result is %+v, and %v were asked too", owned, r, b.targets())
 		}
 	}
@@ -66,7 +67,7 @@ func TestKeysOfAFailedSliceAreNotMintedAgain(t *testing.T) {
 	b.silent()
 	b.pass(asked[2].Deadline - b.now.Mono - 1)
 	r := b.result()
-	if r.Code != core.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
+	if r.Code != contract.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
 		t.Fatalf("the result is %+v, after %d messages", r, len(b.sent))
 	}
 	sent := r.Page.Items[0]

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -83,7 +84,7 @@ func (s *scenario) showResult(op core.Op, r core.Result) string {
 		what += ", it has found nothing"
 	case r.Found != nil:
 		what += ", it has found " + string(r.Found.Fields[0].Value)
-	case op == core.OpUpdate && r.Code == core.CodeOK && r.Number != 0:
+	case op == core.OpUpdate && r.Code == contract.CodeOK && r.Number != 0:
 		what += fmt.Sprintf(", the counter is %d", r.Number)
 	case !r.Set.IsEmpty():
 		what += ", it has replaced " + s.showSet(r.Set)

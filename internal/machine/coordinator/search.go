@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
@@ -205,7 +206,7 @@ func (s *searching) endQuestions(now core.Now, out *core.Out) {
 
 func (s *searching) expire(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
-	return finishWith(s.votes.Result(core.CodeStale, core.NotWritten))
+	return finishWith(s.votes.Result(contract.CodeStale, core.NotWritten))
 }
 
 // relayout begins the read again, since there may be other members.
@@ -218,7 +219,7 @@ func (s *searching) relayout(now core.Now, out *core.Out) outcome {
 func (r *request) lateResult() core.Result {
 	if r.from == nil && r.found.searches > 0 {
 		// The search has used up the time. A forwarded write reports that in its refusal, so that its sender can try again.
-		return core.NotExecuted(core.CodeStale)
+		return core.NotExecuted(contract.CodeStale)
 	}
-	return core.NotExecuted(core.CodeTimeout)
+	return core.NotExecuted(contract.CodeTimeout)
 }

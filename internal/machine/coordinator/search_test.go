@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -45,7 +46,7 @@ func (b *bench) getSeen(key []byte, seen version.Siblings, o core.Options) {
 // wantSeen checks that the only reply has what the client has seen.
 func (b *bench) wantSeen(seen version.Siblings) {
 	b.t.Helper()
-	if r := b.result(); r.Code != core.CodeOK || !r.Context.Dominates(seen.Clock) || len(r.Set.Versions) != 1 || r.Required != 2 {
+	if r := b.result(); r.Code != contract.CodeOK || !r.Context.Dominates(seen.Clock) || len(r.Set.Versions) != 1 || r.Required != 2 {
 		b.t.Errorf("%+v; want %v", r, seen.Clock)
 	}
 	if b.searches != 0 {
@@ -110,8 +111,8 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 			b.wantSeen(x)
 			continue
 		}
-		if r := b.result(); r.Code != core.CodeStale || r.Outcome != core.NotWritten || r.Required != 2 {
-			t.Errorf("%+v; want %v, since %v may have what %v lack", r, core.CodeStale, fallbacks, owners)
+		if r := b.result(); r.Code != contract.CodeStale || r.Outcome != core.NotWritten || r.Required != 2 {
+			t.Errorf("%+v; want %v, since %v may have what %v lack", r, contract.CodeStale, fallbacks, owners)
 		}
 		if b.Active() != 0 || b.searches != 0 {
 			t.Errorf("%d requests and %d searches are under way after the deadline", b.Active(), b.searches)
@@ -124,7 +125,7 @@ func TestSilentMembersMayHaveWhatIsMissing(t *testing.T) {
 	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), core.Options{})
 	b.answer(b.read(), &core.ReadReply{})
 	b.pass(2 * time.Second)
-	if r := b.result(); r.Code != core.CodeStale {
+	if r := b.result(); r.Code != contract.CodeStale {
 		t.Errorf("%+v", r)
 	}
 }
@@ -192,7 +193,7 @@ func TestSearchesAreBounded(t *testing.T) {
 		b.pass(100 * ms)
 	}
 	for _, r := range b.replies {
-		if r.Result.Code != core.CodeNotFound {
+		if r.Result.Code != contract.CodeNotFound {
 			t.Errorf("%+v", r.Result)
 		}
 	}
@@ -232,8 +233,8 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 		nothingStored().serve(b)
 		b.pass(100 * ms)
 	}
-	if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
-		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, core.CodeStale)
+	if got := b.result(); got.Code != contract.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
+		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, contract.CodeStale)
 	}
 }
 
@@ -255,7 +256,7 @@ func TestChangeThatIsLateAfterASearchIsStale(t *testing.T) {
 			b.pass(60 * ms)
 			nothingStored().serve(b)
 		}
-		if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten {
+		if got := b.result(); got.Code != contract.CodeStale || got.Outcome != core.NotWritten {
 			t.Errorf("the member returns: %v; the result is %v and %v", returns, got.Code, got.Outcome)
 		}
 	}
@@ -284,8 +285,8 @@ func searchForForward(t *testing.T, beginWithin time.Duration) core.Message {
 
 func TestForwardedSearchEndsBeforeTheDeadline(t *testing.T) {
 	answer := searchForForward(t, time.Second)
-	if m, ok := answer.(*core.Forwarded); !ok || m.Result.Code != core.CodeStale || m.Result.Outcome != core.NotWritten {
-		t.Errorf("%+v; want %v", answer, core.CodeStale)
+	if m, ok := answer.(*core.Forwarded); !ok || m.Result.Code != contract.CodeStale || m.Result.Outcome != core.NotWritten {
+		t.Errorf("%+v; want %v", answer, contract.CodeStale)
 	}
 }
 
@@ -303,8 +304,8 @@ func TestForwardThatIsLateAfterASearchIsStale(t *testing.T) {
 			b.answer(e, &refusal)
 		}
 		b.pass(2 * time.Second)
-		if got := b.result(); got.Code != core.CodeStale || got.Outcome != want {
-			t.Errorf("after %d refusals: %v and %v; want %v and %v", refusals, got.Code, got.Outcome, core.CodeStale, want)
+		if got := b.result(); got.Code != contract.CodeStale || got.Outcome != want {
+			t.Errorf("after %d refusals: %v and %v; want %v and %v", refusals, got.Code, got.Outcome, contract.CodeStale, want)
 		}
 	}
 }

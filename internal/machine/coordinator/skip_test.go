@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -21,7 +22,7 @@ func TestDeleteOfAMissingKeyWritesNothing(t *testing.T) {
 		b := newBench(t, "a", 3)
 		b.keep(found)
 		writes := b.deleteIfExists(core.NoRepeat, found) + len(b.out.Writes)
-		if r := b.result(); writes > 0 || r.Code != core.CodeNotFound || r.Outcome != core.NotWritten || !r.Context.Equal(found.Clock) {
+		if r := b.result(); writes > 0 || r.Code != contract.CodeNotFound || r.Outcome != core.NotWritten || !r.Context.Equal(found.Clock) {
 			t.Errorf("%s: %d writes and %+v", name, writes, r)
 		}
 	}
@@ -52,11 +53,11 @@ func TestLateNotFoundDoesNotEndARepeatedWrite(t *testing.T) {
 	first := b.take(b.sent[0].To)
 	b.pass(300 * ms)
 	second := b.take(b.sent[0].To)
-	b.answer(first, &core.Forwarded{Result: core.NotExecuted(core.CodeNotFound)})
+	b.answer(first, &core.Forwarded{Result: core.NotExecuted(contract.CodeNotFound)})
 	b.pass(300 * ms) // the third owner is asked
-	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+	b.answer(second, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
 	b.pass(300 * ms) // it may begin the write until then
-	if got := b.result(); got.Code != core.CodeOK {
+	if got := b.result(); got.Code != contract.CodeOK {
 		t.Errorf("%+v", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -43,7 +44,7 @@ func TestFullOwnerForwardsAWrite(t *testing.T) {
 	if second.To == first.To {
 		t.Fatalf("%s is asked twice", first.To)
 	}
-	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.answer(second, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
 	if got := b.result(); got.Outcome != core.Written || b.Active() != 0 {
 		t.Errorf("%+v, %d slots open", got, b.Active())
 	}
@@ -72,7 +73,7 @@ func TestAllNodesAreFull(t *testing.T) {
 		for len(b.sent) > 0 {
 			b.refuseFull(b.take(b.sent[0].To))
 		}
-		if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.NotWritten || b.Active() != 0 {
+		if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || b.Active() != 0 {
 			t.Errorf("owned %v: %+v, %d slots open", owned, got, b.Active())
 		}
 	}
@@ -94,7 +95,7 @@ func TestFallbackGetsTheWriteIfAllOwnersAreFull(t *testing.T) {
 	}
 	b.refuseFull(e)
 	e = b.take(fallbacks[1])
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Fallbacks: 2}})
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Fallbacks: 2}})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
@@ -158,12 +159,12 @@ func TestWriteIsNotStartedIfTooManyNodesAreFull(t *testing.T) {
 	b.refuseFull(b.take("b"))
 	b.silent()
 	b.refuseFull(b.take("c"))
-	if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.Unknown {
 		t.Errorf("the first write, which this node has stored: %+v", got)
 	}
 	b.commit()
 	b.submit(b.put(true))
-	if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.NotWritten || len(b.sent)+len(b.out.Writes) > 0 {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || len(b.sent)+len(b.out.Writes) > 0 {
 		t.Errorf("the second: %+v, sent to %v, %d records", got, b.targets(), len(b.out.Writes))
 	}
 	one := b.put(true)
@@ -226,9 +227,9 @@ func TestOwnerThatFindsFullNodesIsNotFull(t *testing.T) {
 	b.submit(b.put(true))
 	for range 2 {
 		e := b.take(b.sent[0].To)
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeStorageFull, Outcome: core.NotWritten, Required: 3}})
+		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeStorageFull, Outcome: core.NotWritten, Required: 3}})
 	}
-	if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.NotWritten || len(b.full) > 0 {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || len(b.full) > 0 {
 		t.Errorf("%+v; %v count as full", got, b.full)
 	}
 }
@@ -245,7 +246,7 @@ func TestFullOwnerRefusesAForward(t *testing.T) {
 	b.fill(false)
 	b.forward(b.forwardOf(), 1)
 	e = b.take("e")
-	if m := e.Msg.(*core.Forwarded); m.Result.Code != core.CodeStorageFull || len(b.out.Writes)+len(b.sent) > 0 {
+	if m := e.Msg.(*core.Forwarded); m.Result.Code != contract.CodeStorageFull || len(b.out.Writes)+len(b.sent) > 0 {
 		t.Errorf("a copy of the refused forward is executed: %+v", m.Result)
 	}
 }
@@ -267,7 +268,7 @@ func TestFullOwnerReads(t *testing.T) {
 	b.fill(true)
 	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second})
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: versionOf("b", 1, version.Clock{}, false)})
-	if got := b.result(); got.Code != core.CodeOK || len(b.out.Writes) > 0 {
+	if got := b.result(); got.Code != contract.CodeOK || len(b.out.Writes) > 0 {
 		t.Errorf("%+v, %d records written", got, len(b.out.Writes))
 	}
 }

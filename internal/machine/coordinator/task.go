@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -141,7 +142,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	}
 	switch {
 	case wanted > r.c.view.ReadLayout().OwnerCount():
-		return finishWith(core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: wanted})
+		return finishWith(core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten, Required: wanted})
 	case r.Op == core.OpGet:
 		return then(read)
 	case r.IsLate(now):

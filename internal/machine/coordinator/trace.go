@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -120,7 +121,7 @@ func (t *trace) end(now core.Now, op core.Op, result core.Result, out *core.Out)
 		return
 	}
 	why := ""
-	if result.Code != core.CodeOK && result.Code != core.CodeNotFound {
+	if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 		why = result.Code.String()
 	}
 	out.Spans = append(out.Spans, core.Span{

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -54,7 +55,7 @@ func TestSpansOfAPut(t *testing.T) {
 	}
 	wantSpan(t, left[0], core.SpanEngine, "write", own.Span, "", "")
 	wantSpan(t, left[1], core.SpanCoordinate, "put", root.Span, "", "")
-	if r := left[1].Result; left[1].Trace.Span != own.Span || r.Code != core.CodeOK || r.Acknowledged != 2 || r.Required != 2 {
+	if r := left[1].Result; left[1].Trace.Span != own.Span || r.Code != contract.CodeOK || r.Acknowledged != 2 || r.Required != 2 {
 		t.Errorf("the request's span is %+v", left[1])
 	}
 	second := b.take(b.sent[0].To)
@@ -137,7 +138,7 @@ func TestSpansOfAForward(t *testing.T) {
 	e := b.take(b.sent[0].To)
 	b.now.Mono += time.Millisecond
 	left := b.spans(func() {
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
 	})
 	if len(left) != 2 {
 		t.Fatalf("%d spans: %+v", len(left), left)

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -37,7 +38,7 @@ func TestUpdateCountsWhatAQuorumHas(t *testing.T) {
 		}
 		b.answer(written, &core.Applied{})
 	}
-	if got := b.result(); got.Code != core.CodeOK || got.Number != 10 || got.Outcome != core.Written {
+	if got := b.result(); got.Code != contract.CodeOK || got.Number != 10 || got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
 	b.submit(core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: 1}})
@@ -46,7 +47,7 @@ func TestUpdateCountsWhatAQuorumHas(t *testing.T) {
 	}
 	b.submit(b.update(true, types.Set, types.Change{Action: types.Put, Field: []byte("x")}))
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{})
-	if got := b.result(); got.Code != core.CodeWrongType || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeWrongType || got.Outcome != core.NotWritten {
 		t.Errorf("a set in place of a counter: %+v", got)
 	}
 }
@@ -68,7 +69,7 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 		if again := len(b.sent) > 0; again != c.again {
 			t.Errorf("%s: another owner is asked: %t", c.typ, again)
 		}
-		b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Number: 7}})
+		b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Number: 7}})
 		b.pass(300 * ms) // until the second owner may no longer begin
 		if got := b.result(); got.Number != 7 {
 			t.Errorf("%s: %+v", c.typ, got)
@@ -82,7 +83,7 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 	}
 	b.sent = nil
 	b.pass(2 * 1000 * ms)
-	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown {
 		t.Errorf("without an answer: %+v", got)
 	}
 }

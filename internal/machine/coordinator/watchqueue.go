@@ -3,6 +3,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -38,14 +39,14 @@ func (c *Coordinator) submitStep(now core.Now, q *core.Request, out *core.Out) {
 	case len(s.waiting) < maxRequests:
 		s.add(q)
 	default:
-		c.refuseRequest(q, core.CodeOverloaded, out)
+		c.refuseRequest(q, contract.CodeOverloaded, out)
 	}
 }
 
 // beginSteps refuses the steps that have waited for too long, and begins the next ones.
 func (c *Coordinator) beginSteps(now core.Now, out *core.Out) {
 	s := &c.steps
-	c.counters.ExpiredRequests += s.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeOverloaded, out) })
+	c.counters.ExpiredRequests += s.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, contract.CodeOverloaded, out) })
 	for n := 0; n < stepsPerTick && s.mayBegin(); n++ {
 		q := s.waiting[0]
 		s.waiting[0], s.waiting = nil, s.waiting[1:]

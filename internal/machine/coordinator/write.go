@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -56,11 +57,11 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	case r.IsLate(now):
 		return finishWith(r.lateResult())
 	case !r.mayFit():
-		return finishWith(core.NotExecuted(core.CodeStorageFull))
+		return finishWith(core.NotExecuted(contract.CodeStorageFull))
 	case r.lacksConfirmedOwners():
-		return finishWith(r.withoutVotes(core.CodeQuorum))
+		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	case r.standsIn && (r.c.view.Leaving || !r.c.holds(r.partition)): // since it has begun to read for a delete
-		return finishWith(r.withoutVotes(core.CodeQuorum))
+		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	}
 	local := w.localWrite(now)
 	res := r.c.writeInTurn(now, &local, out)
@@ -68,19 +69,19 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 		res.Found.At = local.Wall
 	}
 	switch {
-	case res.Code == core.CodeOK:
+	case res.Code == contract.CodeOK:
 		w.repeated, w.found = res.Repeated, res.Found
 		w.openComparison(res)
 		return w.replicate(now, res, out)
-	case res.Code == core.CodeWrongType && local.RefuseParts:
+	case res.Code == contract.CodeWrongType && local.RefuseParts:
 		return then(readIfPossible)
-	case res.Code == core.CodeClockTooLong && local.RefuseLongClock:
+	case res.Code == contract.CodeClockTooLong && local.RefuseLongClock:
 		return r.handOver(res.Set.Clock, w.read)
-	case res.Code == core.CodeStorageFull && r.from == nil && !r.standsIn:
+	case res.Code == contract.CodeStorageFull && r.from == nil && !r.standsIn:
 		r.refusals.full, r.own.State = true, quorum.Idle
 		r.Context = r.given // the next owner reads for itself what else it replaces
 		return then(forward)
-	case res.Code == core.CodeStorageFull:
+	case res.Code == contract.CodeStorageFull:
 		r.own.State = quorum.Failed
 	}
 	return finishWith(core.Result{Code: res.Code, Outcome: core.NotWritten, Found: res.Found})
@@ -260,14 +261,14 @@ func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
 
 // result returns how the write ends with these votes, unless it is undecided.
 func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
-	result := votes.Result(core.CodeOK, core.Written)
+	result := votes.Result(contract.CodeOK, core.Written)
 	result.Context, result.Number, result.Set = w.context, w.number, w.previous
 	result.Found = w.found
 	if v == quorum.Lost {
 		// This node has the version, so others may still get it.
-		result.Code, result.Outcome = core.CodeQuorum, core.Unknown
+		result.Code, result.Outcome = contract.CodeQuorum, core.Unknown
 		if w.r.refusals.full {
-			result.Code = core.CodeStorageFull
+			result.Code = contract.CodeStorageFull
 		}
 	}
 	return result
@@ -276,7 +277,7 @@ func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
 func (w *writing) expire(now core.Now, out *core.Out) outcome {
 	if r := w.r; !r.replied {
 		result := w.result(w.votes())
-		result.Code, result.Outcome = core.CodeTimeout, core.Unknown
+		result.Code, result.Outcome = contract.CodeTimeout, core.Unknown
 		r.c.countQuorum(core.QuorumWrite, quorum.Undecided, quorum.Tally{})
 		r.answer(now, result, out)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -69,7 +70,7 @@ func (b *blockedKey) patience(large bool) time.Duration {
 
 // needsValue reports whether a proposal that a round has handled cannot be answered while the key is held.
 func (p *proposal) needsValue() bool {
-	return p.onlyReads() || p.Step == nil && (p.code == codeHeld || p.code == core.CodeConditionFailed)
+	return p.onlyReads() || p.Step == nil && (p.code == codeHeld || p.code == contract.CodeConditionFailed)
 }
 
 // holdAge returns for how long the hold in the round's state has existed, at least.
@@ -94,7 +95,7 @@ func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, age time.Du
 	b.deciding = true
 	b.m.endHold(now, b.key, h, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		b.deciding = false
-		if a.Code == core.CodeNoMajority {
+		if a.Code == contract.CodeNoMajority {
 			b.answerAll(now, core.Proposed{Code: a.Code}, out)
 		}
 	})
@@ -150,7 +151,7 @@ func (m *Machine) hasReservation(p *proposal) bool {
 
 // endReservation ends a reservation when its attempt has held the key, has committed, has checked its read, or gives up.
 func (m *Machine) endReservation(p *proposal) {
-	if p.Step == nil || p.Step.Is(core.WaitStep) || p.Step.Losses > 0 || p.code == core.CodeConditionFailed {
+	if p.Step == nil || p.Step.Is(core.WaitStep) || p.Step.Losses > 0 || p.code == contract.CodeConditionFailed {
 		return
 	}
 	b := m.blocked[string(p.Key.Data())]
@@ -186,7 +187,7 @@ func (b *blockedKey) wake(now core.Now, out *core.Out) {
 		delete(b.m.blocked, string(b.key.Data()))
 		return
 	}
-	b.answerAll(now, core.Proposed{Code: core.CodeOverloaded, Again: true}, out)
+	b.answerAll(now, core.Proposed{Code: contract.CodeOverloaded, Again: true}, out)
 	b.m.wakeAt(&b.ticket, now.Mono+rememberBlocked)
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -208,7 +209,7 @@ func (m *Machine) nextCacheStep() time.Duration {
 func (m *Machine) delayFor(p *proposal) time.Duration {
 	e := m.evictorOf(p.Key.Database())
 	switch {
-	case e == nil || p.Write == nil || p.code != core.CodeOK:
+	case e == nil || p.Write == nil || p.code != contract.CodeOK:
 		return 0
 	case p.Step == nil && p.Write.Value.Exists():
 		return e.target.Delay

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -102,7 +103,7 @@ func (c *contact) hearProposer(now core.Now, a *core.Proposed) {
 		reading = c.clock.Or(reading)
 	}
 	c.start, c.clock = a.Start, reading
-	if a.Code != core.CodeTimeout {
+	if a.Code != contract.CodeTimeout {
 		c.avoided = 0
 	}
 }

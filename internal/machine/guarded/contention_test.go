@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -68,13 +69,13 @@ func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 	c := newCluster(t, "abc")
 	x := c.begin(incrementBoth).before(core.HoldStep)
 	c.at("x").set("abc", value("5"))
-	x.before(core.ReadStep).answer(x.do(0), core.NotExecuted(core.CodeTimeout))
+	x.before(core.ReadStep).answer(x.do(0), core.NotExecuted(contract.CodeTimeout))
 	write := c.at("x").write("a", core.GuardedWrite{})
 	c.Deliver(among("abc"))
 	if write.Code != 0 {
 		t.Fatal("the key is not reserved")
 	}
-	if r := x.finish(); r.Code != core.CodeTimeout || !write.won() {
+	if r := x.finish(); r.Code != contract.CodeTimeout || !write.won() {
 		t.Errorf("the transaction ends with %v, and the write with %v", r.Code, write.Code)
 	}
 }
@@ -120,7 +121,7 @@ func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 		c.at("x").write("a", core.GuardedWrite{})
 	}
 	began := c.Now
-	if r := x.finish(); r.Code != core.CodeOK || c.Now > began {
+	if r := x.finish(); r.Code != contract.CodeOK || c.Now > began {
 		t.Errorf("the transaction ends with %v after %v", r.Code, c.Now-began)
 	}
 }
@@ -146,7 +147,7 @@ func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 		c.begin(incrementBoth).before(core.CommitStep)
 		read := c.at("x").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Until: c.Now + peerTimeout}})
 		c.run(nodes, time.Second)
-		if read.Code != core.CodeTimeout || read.Contended != want {
+		if read.Code != contract.CodeTimeout || read.Contended != want {
 			t.Errorf("among %s, a read ends with %v, and Contended is %v", nodes, read.Code, read.Contended)
 		}
 	}

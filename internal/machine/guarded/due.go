@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -120,7 +121,7 @@ func (s *dueSweeper) dueRanges(now core.Now) (ranges []core.KeyRange) {
 	}
 	run := s.m.clockAt(now).Run
 	add(core.GuardedDueTTL, run-core.MaxClockError)
-	if s.m.clockCode(now) == core.CodeOK {
+	if s.m.clockCode(now) == contract.CodeOK {
 		add(core.GuardedDueExpiry, now.Wall-core.MaxClockError)
 	}
 	if s.m.reachesAllOwners(s.partition) { // otherwise each pass would read all keys that were deleted during the outage

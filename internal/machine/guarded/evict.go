@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
@@ -211,7 +212,7 @@ func (e *evictor) ended(now core.Now, p *proposal) {
 	}
 	// The key may be held, or this disk may be too full for its newer value. It must not be the victim of each further sample.
 	e.noteUse(now, p.Key)
-	if p.code != core.CodeNotFound {
+	if p.code != contract.CodeNotFound {
 		e.pauseAfterFailure(now)
 	}
 }

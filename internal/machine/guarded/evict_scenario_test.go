@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -125,7 +126,7 @@ func cacheForgetsOutcome(t *testing.T) string {
 	c.step("d", func(now core.Now, out *core.Out) { c.nodes["d"].Submit(now, create, out) })
 	c.Deliver(func(e *core.Envelope) bool {
 		answer, ok := e.Msg.(*core.Proposed)
-		return !ok || answer.Code != core.CodeOK
+		return !ok || answer.Code != contract.CodeOK
 	})
 	c.Queue = nil
 	created := c.mustRead("abc", "x")
@@ -152,7 +153,7 @@ func cacheChecksLate(t *testing.T) string {
 	y := reader.do(1)
 	move("x", "y")
 	reader.answer(reader.do(0), y)
-	if r := reader.finish(); r.Code == core.CodeOK && r.Reply.Number == 0 {
+	if r := reader.finish(); r.Code == contract.CodeOK && r.Reply.Number == 0 {
 		return "a transaction finds no token"
 	}
 	return ""
@@ -167,7 +168,7 @@ func cacheAbortErased(t *testing.T) string {
 	early := c.mustHave(missing, "7")
 	c.at("y").set("abc", core.GuardedValue{})
 	c.run("abc", soonErased)
-	if r := slow.do(0); r.Code == core.CodeOK {
+	if r := slow.do(0); r.Code == contract.CodeOK {
 		return "the aborted transaction commits"
 	}
 	return early

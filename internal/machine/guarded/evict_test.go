@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -229,7 +230,7 @@ func TestCacheRefusesOnlyNewKeys(t *testing.T) {
 		c.nodes[name].SetCacheTargets([]core.CacheTarget{{Database: testCache, RefusesKeys: true}})
 	}
 	c.item(0).set("abc", value("other"))
-	if r := c.await(c.item(1).create("a", "value")); r.Code != core.CodeStorageFull {
+	if r := c.await(c.item(1).create("a", "value")); r.Code != contract.CodeStorageFull {
 		t.Errorf("a new key gets %v", r.Code)
 	}
 }

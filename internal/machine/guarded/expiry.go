@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -40,11 +41,11 @@ func (r *request) retryExpiry(now core.Now, present *core.GuardedValue, out *cor
 	r.sent, r.proposed = 0, false
 	switch {
 	case !present.Exists():
-		r.end(now, core.CodeNotFound, present, out)
+		r.end(now, contract.CodeNotFound, present, out)
 	case now.Mono >= r.Deadline:
-		r.end(now, core.CodeTimeout, nil, out)
+		r.end(now, contract.CodeTimeout, nil, out)
 	case r.try+1 == maxExpiryTries:
-		r.end(now, core.CodeOverloaded, nil, out)
+		r.end(now, contract.CodeOverloaded, nil, out)
 	default:
 		next := &request{
 			Request: r.Request, m: r.m, key: r.key, partition: r.partition, serial: r.serial, try: r.try + 1, clock: r.clock, began: now.Mono,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -267,7 +268,7 @@ func (c *cluster) runWith(nodes string, d time.Duration, passes func(*core.Envel
 type reply core.Result
 
 func (*reply) Take(*core.Reply) core.Flusher { return nil }
-func (r *reply) won() bool                   { return r.Code == core.CodeOK }
+func (r *reply) won() bool                   { return r.Code == contract.CodeOK }
 
 func (c *cluster) submit(at id.Node, q *core.Request) *reply {
 	r := new(reply)

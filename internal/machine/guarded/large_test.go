@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -183,7 +184,7 @@ func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
 	before := c.written
 	x := c.create("a", "x")
 	c.run("abc", 0)
-	if x.Code != core.CodeConditionFailed || x.Guarded.Version != version || c.written != before {
+	if x.Code != contract.CodeConditionFailed || x.Guarded.Version != version || c.written != before {
 		t.Errorf("the create ends with %v, and writes %d bytes", x.Code, c.written-before)
 	}
 	c.set("bc", core.GuardedValue{})
@@ -194,7 +195,7 @@ func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
 }
 
 func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
-	for size, want := range map[int]core.Code{core.MaxTransactionBytes: core.CodeOK, core.MaxTransactionBytes + 1: core.CodeSetTooLarge} {
+	for size, want := range map[int]contract.Code{core.MaxTransactionBytes: contract.CodeOK, core.MaxTransactionBytes + 1: contract.CodeSetTooLarge} {
 		c := newCluster(t, "abc")
 		c.set("abc", value(strings.Repeat("v", size)))
 		c.trust("d")

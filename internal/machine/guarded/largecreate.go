@@ -1,6 +1,9 @@
 package guarded
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // probablyLoses reports whether the request is a create, and this node has a large value of its key in memory. The round of a write
 // that loses sends and stores the value again, so such a request first reads the key.
@@ -16,7 +19,7 @@ func (r *request) probablyLoses(now core.Now, out *core.Out) bool {
 // endCheck goes on after a create has read its key. No node has got the write yet, so its failure needs no stored outcome.
 func (r *request) endCheck(now core.Now, present *core.GuardedValue, out *core.Out) {
 	if present.Exists() {
-		r.end(now, core.CodeConditionFailed, present, out)
+		r.end(now, contract.CodeConditionFailed, present, out)
 		return
 	}
 	// The write is another request, so that it ignores late answers to the read.

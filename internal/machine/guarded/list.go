@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -66,9 +67,9 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 	l.asksFew = false
 	switch g := m.view.Guard; {
 	case now.Mono >= q.Deadline:
-		l.end(core.Result{Code: core.CodeTimeout}, out)
+		l.end(core.Result{Code: contract.CodeTimeout}, out)
 	case !m.reachesMajority(l.partition):
-		l.end(core.Result{Code: core.CodeNoMajority}, out)
+		l.end(core.Result{Code: contract.CodeNoMajority}, out)
 	case g == nil:
 		m.askForGuard(now, out)
 		m.wakeAt(&l.ticket, min(now.Mono+lastPause, q.Deadline))
@@ -136,7 +137,7 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 		l.settleFew(now, out)
 	case l.majority(hasVoted):
 		l.collectOrWait(now, out)
-	case l.obstacle() != core.CodeOK:
+	case l.obstacle() != contract.CodeOK:
 		l.end(core.Result{Code: l.obstacle()}, out)
 	case !l.majority(mayVote):
 		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
@@ -165,8 +166,8 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 		switch v := valueIn(s.State); {
 		case holdIn(s.State) != nil: // its transaction may have committed
 			l.read(now, s.Key, out)
-		case needsWallClock(v) && l.m.clockCode(now) == core.CodeWrongClock:
-			l.end(core.Result{Code: core.CodeWrongClock}, out)
+		case needsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
+			l.end(core.Result{Code: contract.CodeWrongClock}, out)
 			return
 		case l.needsDecision(now, s, v):
 			l.read(now, s.Key, out)
@@ -184,7 +185,7 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 // needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
 // that only looks deleted or expired, and its value could return.
 func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *core.GuardedValue) bool {
-	if needsWallClock(v) && l.m.clockCode(now) != core.CodeOK { // this node cannot tell whether the value has expired
+	if needsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
 		return true
 	}
 	return l.isUndecided(s) || isExpired(v, l.highestAge(s), now.Wall)
@@ -223,7 +224,7 @@ func (l *listing) read(now core.Now, key core.GuardedKey, out *core.Out) {
 			l.reads--
 			l.items[i].Value = l.shown(&a.Value)
 			l.endIfComplete(out)
-		case a.Code == core.CodeNotReady, a.Code == core.CodeTimeout: // the list may have time for another try
+		case a.Code == contract.CodeNotReady, a.Code == contract.CodeTimeout: // the list may have time for another try
 			l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
 		default:
 			l.end(core.Result{Code: a.Code}, out)
@@ -243,7 +244,7 @@ func (l *listing) shown(v *core.GuardedValue) core.GuardedValue {
 func (l *listing) endIfComplete(out *core.Out) {
 	if l.reads == 0 {
 		items := slices.DeleteFunc(l.items, func(item core.GuardedItem) bool { return !item.Value.Exists() })
-		l.end(core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
+		l.end(core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
 	}
 }
 
@@ -253,4 +254,4 @@ func (l *listing) end(result core.Result, out *core.Out) {
 	l.m.finish(l.request, result, out)
 }
 
-func (l *listing) abandon(out *core.Out) { l.end(core.NotExecuted(core.CodeStopped), out) }
+func (l *listing) abandon(out *core.Out) { l.end(core.NotExecuted(contract.CodeStopped), out) }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -183,7 +184,7 @@ func TestListFailsIfItCannotDecideAKey(t *testing.T) {
 	list := c.beginList("a", core.GuardedKey{})
 	c.Deliver(without[*core.Propose]("abc"))
 	c.run("a", 4*time.Second)
-	if list.Code != core.CodeNoMajority {
+	if list.Code != contract.CodeNoMajority {
 		t.Errorf("the list ends with %v", list.Code)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -113,7 +114,7 @@ type Machine struct {
 
 	caches
 
-	requests [core.Ops][core.Codes]uint64
+	requests [core.Ops][contract.Codes]uint64
 	counters core.GuardedCounters
 	refused  uint64 // requests that the limiter has not let wait
 	expired  uint64 // requests that have waited for too long
@@ -263,7 +264,7 @@ func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 
 // Tick does the work that is due.
 func (m *Machine) Tick(now core.Now, out *core.Out) {
-	m.limiter.RefuseLate(now.Mono, func(r *request, code core.Code) { r.expire(code, out) })
+	m.limiter.RefuseLate(now.Mono, func(r *request, code contract.Code) { r.expire(code, out) })
 	for t := m.nextTask(); t != nil && t.current().due <= now.Mono; t = m.nextTask() {
 		t.current().due = core.Never
 		t.wake(now, out)
@@ -336,7 +337,7 @@ func (m *Machine) Count(to *core.Counters) {
 // Abandon answers all waiting clients, because the node stops.
 func (m *Machine) Abandon(out *core.Out) {
 	for _, r := range m.limiter.AllWaiting() {
-		r.answer(core.CodeStopped, nil, out)
+		r.answer(contract.CodeStopped, nil, out)
 	}
 	for _, req := range slices.Sorted(maps.Keys(m.tasks)) {
 		if t, ok := m.tasks[req].(interface{ abandon(*core.Out) }); ok {
@@ -392,15 +393,15 @@ func (m *Machine) hasDisk(d decision.Disk) bool {
 }
 
 // clockCode returns why this node must not act on expiries, or CodeOK.
-func (m *Machine) clockCode(now core.Now) core.Code {
+func (m *Machine) clockCode(now core.Now) contract.Code {
 	switch m.view.Clock.At(now) {
 	case core.ClockWrong:
-		return core.CodeWrongClock
+		return contract.CodeWrongClock
 	case core.ClockUnknown:
-		return core.CodeNotReady
+		return contract.CodeNotReady
 	case core.ClockRight:
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {

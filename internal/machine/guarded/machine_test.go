@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -32,7 +33,7 @@ func TestWaitingWritesShareARound(t *testing.T) {
 func TestTheWriteWithMoreLossesGoesFirst(t *testing.T) {
 	c := newCluster(t, "abc")
 	fresh, old := c.create("a", "x"), c.write("a", core.GuardedWrite{If: core.IfMissing, Value: value("y"), Losses: 1})
-	if c.Deliver(among("abc")); !old.won() || fresh.Code != core.CodeConditionFailed || fresh.Guarded.Version != old.Guarded.Version {
+	if c.Deliver(among("abc")); !old.won() || fresh.Code != contract.CodeConditionFailed || fresh.Guarded.Version != old.Guarded.Version {
 		t.Errorf("the results are %+v and %+v", fresh, old)
 	}
 }
@@ -51,7 +52,7 @@ func TestRoundTrips(t *testing.T) {
 func TestMinorityRefusesAtOnce(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.judge("a", "bc", core.Dead)
-	if r := c.create("a", "x"); r.Code != core.CodeNoMajority || r.Outcome != core.NotWritten || len(c.Queue) > 0 {
+	if r := c.create("a", "x"); r.Code != contract.CodeNoMajority || r.Outcome != core.NotWritten || len(c.Queue) > 0 {
 		t.Errorf("the result is %v and %v, after %d messages", r.Code, r.Outcome, len(c.Queue))
 	}
 }
@@ -63,7 +64,7 @@ func TestSilentOwnerCostsOnePause(t *testing.T) {
 		t.Fatalf("the write has no result after %v", minPatience)
 	}
 	y := c.create("d", "y")
-	if c.Deliver(among("d" + second + third)); y.Code != core.CodeConditionFailed {
+	if c.Deliver(among("d" + second + third)); y.Code != contract.CodeConditionFailed {
 		t.Errorf("the next write has the code %v before any time has passed", y.Code)
 	}
 }
@@ -100,7 +101,7 @@ func TestStoppingOwnerAnswersEachProposal(t *testing.T) {
 	}
 	rounds := owner.counters.Rounds
 	y := c.create("d", "y")
-	if c.Deliver(among("abcd")); y.Code != core.CodeConditionFailed {
+	if c.Deliver(among("abcd")); y.Code != contract.CodeConditionFailed {
 		t.Errorf("the next write has the code %v before any time has passed", y.Code)
 	}
 	if owner.counters.Rounds != rounds || owner.ProposesForPeers() {
@@ -156,13 +157,13 @@ func TestFullOwnersStillRenewReleaseAndErase(t *testing.T) {
 		c.nodes[name].full = true
 	}
 	r := c.write("c", core.GuardedWrite{Value: value("larger")})
-	if c.run("abc", time.Second); r.Code != core.CodeStorageFull {
+	if c.run("abc", time.Second); r.Code != contract.CodeStorageFull {
 		t.Errorf("a put ends with %v", r.Code)
 	}
 	c.set("abc", value("y"))
 	c.set("abc", core.GuardedValue{})
 	r = c.create("c", "z")
-	if c.run("abc", 10*time.Minute); r.Code != core.CodeStorageFull || r.Outcome != core.NotWritten || c.nodes["a"].counters.Erased != 1 {
+	if c.run("abc", 10*time.Minute); r.Code != contract.CodeStorageFull || r.Outcome != core.NotWritten || c.nodes["a"].counters.Erased != 1 {
 		t.Errorf("a put after the delete ends with %v and %v; a has erased %d records", r.Code, r.Outcome, c.nodes["a"].counters.Erased)
 	}
 }
@@ -180,10 +181,10 @@ func TestDeleteFreesTheValue(t *testing.T) {
 func TestIsolatedOwnerRefusesSoon(t *testing.T) {
 	c := newCluster(t, "abc")
 	first := c.create("a", "x")
-	if c.run("a", 2*peerTimeout+10*time.Millisecond); first.Code != core.CodeNoMajority || first.Outcome != core.NotWritten {
+	if c.run("a", 2*peerTimeout+10*time.Millisecond); first.Code != contract.CodeNoMajority || first.Outcome != core.NotWritten {
 		t.Fatalf("after two peer timeouts the result is %v and %v", first.Code, first.Outcome)
 	}
-	if next := c.create("a", "y"); next.Code != core.CodeNoMajority {
+	if next := c.create("a", "y"); next.Code != contract.CodeNoMajority {
 		t.Errorf("the next write has the code %v before any time has passed", next.Code)
 	}
 	c.Queue = nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -154,12 +155,12 @@ func mayVote(v *voter) bool   { return v.answer == granted || v.answer == awaite
 func isReached(v *voter) bool { return v.answer != unreachable }
 
 // obstacle returns why the question must not be repeated at once, or CodeOK.
-func (p *poll) obstacle() core.Code {
+func (p *poll) obstacle() contract.Code {
 	switch {
 	case !p.majority(isReached):
-		return core.CodeNoMajority
+		return contract.CodeNoMajority
 	case !p.majority(func(v *voter) bool { return isReached(v) && v.answer != full }):
-		return core.CodeStorageFull
+		return contract.CodeStorageFull
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -29,7 +30,7 @@ func (r *request) admit(now core.Now, out *core.Out) {
 	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0 || step.Is(core.WaitStep))
 	if blocksOthers || r.m.limiter.MayBegin(now.Mono, r.Connection) {
 		r.begin(now, out)
-	} else if code := r.m.limiter.Add(now.Mono, r); code != core.CodeOK {
+	} else if code := r.m.limiter.Add(now.Mono, r); code != contract.CodeOK {
 		r.m.refused++
 		r.answer(code, nil, out)
 	}
@@ -38,7 +39,7 @@ func (r *request) admit(now core.Now, out *core.Out) {
 // begin asks the first node, unless the client may have given up.
 func (r *request) begin(now core.Now, out *core.Out) {
 	if r.Op.IsWrite() && r.IsLate(now) || r.Client != nil && !r.Client.Begins() {
-		r.answer(core.CodeTimeout, nil, out)
+		r.answer(contract.CodeTimeout, nil, out)
 		return
 	}
 	r.began = now.Mono
@@ -56,7 +57,7 @@ func (m *Machine) admitNext(now core.Now, out *core.Out) bool {
 	r, code, ok := m.limiter.Next(now.Mono)
 	switch {
 	case !ok:
-	case code == core.CodeOK:
+	case code == contract.CodeOK:
 		r.begin(now, out)
 	default:
 		r.expire(code, out)
@@ -65,7 +66,7 @@ func (m *Machine) admitNext(now core.Now, out *core.Out) bool {
 }
 
 // expire refuses a request that has waited for too long.
-func (r *request) expire(code core.Code, out *core.Out) {
+func (r *request) expire(code contract.Code, out *core.Out) {
 	r.m.expired++
 	r.answer(code, nil, out)
 }

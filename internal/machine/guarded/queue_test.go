@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -31,13 +32,13 @@ func TestWaitingWriteEnds(t *testing.T) {
 	for name, tt := range map[string]struct {
 		beginWithin time.Duration
 		end         func(c *cluster)
-		want        core.Code
+		want        contract.Code
 	}{
-		"its time is over":          {time.Hour, func(c *cluster) { c.run("a", 2800*time.Millisecond) }, core.CodeOverloaded},
-		"its time to begin is over": {time.Second, func(c *cluster) { c.run("a", time.Second) }, core.CodeTimeout},
+		"its time is over":          {time.Hour, func(c *cluster) { c.run("a", 2800*time.Millisecond) }, contract.CodeOverloaded},
+		"its time to begin is over": {time.Second, func(c *cluster) { c.run("a", time.Second) }, contract.CodeTimeout},
 		"the node stops": {time.Hour, func(c *cluster) {
 			c.step("a", func(_ core.Now, out *core.Out) { c.nodes["a"].Abandon(out) })
-		}, core.CodeStopped},
+		}, contract.CodeStopped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "abc")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -188,7 +189,7 @@ func (r *rounds) passOnTentative(now core.Now, out *core.Out) bool {
 }
 
 func (m *Machine) passOn(now core.Now, p *proposal, out *core.Out) {
-	m.answer(now, p, core.Proposed{Code: core.CodeOverloaded, Again: true}, out)
+	m.answer(now, p, core.Proposed{Code: contract.CodeOverloaded, Again: true}, out)
 }
 
 // asksOnlyMajority reports whether reads of a partition ask this node and as few other owners as possible.

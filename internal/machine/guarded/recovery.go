@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -22,9 +23,9 @@ func (m *Machine) endHold(now core.Now, key core.GuardedKey, h *hold, out *core.
 	decide := &core.GuardedStep{Kind: core.DecideStep, ID: h.id, Stamp: h.lastStamp}
 	m.request(now, core.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		switch a.Code {
-		case core.CodeOK:
+		case contract.CodeOK:
 			m.request(now, key, &core.GuardedStep{Kind: core.InstallStep, ID: h.id}, out, done)
-		case core.CodeConditionFailed:
+		case contract.CodeConditionFailed:
 			m.request(now, key, &core.GuardedStep{Kind: core.ReleaseStep, ID: h.id}, out, done)
 		default:
 			done(now, a, out)
@@ -65,7 +66,7 @@ func (m *Machine) installHolds(now core.Now, key core.GuardedKey, r receipt, out
 // otherwise passes the answer to failed. Stopping is safe: steps can be repeated.
 func onSuccess(failed onAnswer, next func(core.Now, *core.Out)) onAnswer {
 	return func(now core.Now, a *core.Proposed, out *core.Out) {
-		if a.Code == core.CodeOK {
+		if a.Code == contract.CodeOK {
 			next(now, out)
 			return
 		}
@@ -112,7 +113,7 @@ func (r *ownRequest) send(now core.Now, out *core.Out) {
 }
 
 // askNext asks the next node. If there is none, the request ends with a code.
-func (r *ownRequest) askNext(now core.Now, code core.Code, out *core.Out) {
+func (r *ownRequest) askNext(now core.Now, code contract.Code, out *core.Out) {
 	r.nodes = r.nodes[1:]
 	if len(r.nodes) == 0 || now.Mono >= r.deadline {
 		r.end(now, &core.Proposed{Code: code}, out)
@@ -128,7 +129,7 @@ func (r *ownRequest) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		r.end(now, a, out)
 	case e.From != r.nodes[0]:
 	case !ok:
-		r.askNext(now, core.CodeNotReady, out)
+		r.askNext(now, contract.CodeNotReady, out)
 	case a.Again && now.Mono < r.deadline:
 		r.send(now, out)
 	default:
@@ -138,11 +139,11 @@ func (r *ownRequest) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 
 func (r *ownRequest) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	if e.To == r.nodes[0] {
-		r.askNext(now, core.CodeNotReady, out)
+		r.askNext(now, contract.CodeNotReady, out)
 	}
 }
 
-func (r *ownRequest) wake(now core.Now, out *core.Out) { r.askNext(now, core.CodeTimeout, out) }
+func (r *ownRequest) wake(now core.Now, out *core.Out) { r.askNext(now, contract.CodeTimeout, out) }
 
 func (r *ownRequest) end(now core.Now, a *core.Proposed, out *core.Out) {
 	r.m.end(&r.ticket)

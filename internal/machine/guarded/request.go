@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -38,7 +39,7 @@ type request struct {
 	asked   []id.Node     // since the latest pause; the last one has not answered yet
 	askedAt time.Duration // Mono at which the last one was asked
 	pauses  int
-	refusal core.Code // the most telling one of the nodes that were asked
+	refusal contract.Code // the most telling one of the nodes that were asked
 	// sent counts the messages to other nodes that may have arrived, and proposed says that this node has asked the owners
 	// to accept the write. In both cases it may be executed.
 	sent     int
@@ -78,11 +79,11 @@ type ownAnswer struct {
 func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
-		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
+		m.finish(q, core.NotExecuted(contract.CodeNotReady), out)
 	case m.clients >= maxRequests:
-		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
+		m.finish(q, core.NotExecuted(contract.CodeOverloaded), out)
 	case q.Op == core.OpGuardedList && q.Client != nil && !q.Client.Begins():
-		m.finish(q, core.NotExecuted(core.CodeTimeout), out)
+		m.finish(q, core.NotExecuted(contract.CodeTimeout), out)
 	case q.Op == core.OpGuardedList:
 		m.list(now, q, out)
 	case q.Guarded.MayGuess && m.answerWithGuess(now, q, out):
@@ -110,7 +111,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) bool {
 	v, ok := m.guess(now, core.NewGuardedKey(q.Guarded.Database, q.Key), out)
 	if ok {
-		result := core.Result{Code: core.CodeOK, Outcome: core.NotWritten, Guarded: &v, Unconfirmed: true}
+		result := core.Result{Code: contract.CodeOK, Outcome: core.NotWritten, Guarded: &v, Unconfirmed: true}
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
 	}
 	return ok
@@ -128,7 +129,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 	m := r.m
 	r.needsClock = nil
 	r.transfer = transfer{}
-	if code := r.obstacle(now); code != core.CodeOK {
+	if code := r.obstacle(now); code != contract.CodeOK {
 		r.refusal = code
 		r.pause(now, out)
 		return
@@ -203,16 +204,16 @@ func (r *request) noteAnswer(from id.Node) {
 }
 
 // obstacle returns why no node should be asked at present, or CodeOK.
-func (r *request) obstacle(now core.Now) core.Code {
+func (r *request) obstacle(now core.Now) contract.Code {
 	switch {
 	case !r.m.reachesMajority(r.partition):
-		return core.CodeNoMajority
+		return contract.CodeNoMajority
 	case r.wouldOvertake():
-		return core.CodeNotReady
+		return contract.CodeNotReady
 	case r.Guarded.Write.Value.Expires == 0 && r.Guarded.Write.Value.Time == 0, r.sent > 0, r.proposed:
-		return core.CodeOK
+		return contract.CodeOK
 	case (now.Wall - now.Mono - r.clock).Abs() > core.NormalClockError: // the expiry was computed by another clock
-		return core.CodeWrongClock
+		return contract.CodeWrongClock
 	}
 	return r.m.clockCode(now)
 }
@@ -283,7 +284,7 @@ func (m *Machine) reachesMajority(p ring.Partition) bool {
 
 // pause has the request begin again after a pause if nodes were not ready. Otherwise it fails.
 func (r *request) pause(now core.Now, out *core.Out) {
-	if r.refusal != core.CodeNotReady && r.refusal != 0 {
+	if r.refusal != contract.CodeNotReady && r.refusal != 0 {
 		r.fail(now, out)
 		return
 	}
@@ -312,14 +313,14 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	case *core.Proposed:
 		r.answered(now, e.From, a, out)
 	case *core.Refused:
-		r.answered(now, e.From, &core.Proposed{Code: core.CodeNotReady}, out)
+		r.answered(now, e.From, &core.Proposed{Code: contract.CodeNotReady}, out)
 	}
 }
 
 func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
 	r.waitedForAnswer(now, from, a)
 	switch r.noteAnswer(from); {
-	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
+	case a.Code == contract.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)
 	case isResult(a.Code) && r.checks:
 		r.endCheck(now, &a.Value, out)
@@ -332,7 +333,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 			r.replyAt = now.Mono + delay
 		}
 		r.end(now, a.Code, &a.Value, out)
-	case a.Code == core.CodeSetTooLarge:
+	case a.Code == contract.CodeSetTooLarge:
 		r.end(now, a.Code, nil, out)
 	case r.failed:
 		r.fail(now, out)
@@ -343,12 +344,12 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 		// and end their holds there, so at another proposer it would never get its turn.
 		r.asked = r.asked[:0]
 		r.askNext(now, out)
-	case a.Code == core.CodeTimeout && r.transfer.until != 0:
+	case a.Code == contract.CodeTimeout && r.transfer.until != 0:
 		// The write has waited behind a large value for longer than its limit allows. The proposer works, so it gets the next try.
 		r.asked = r.asked[:0]
 		r.askNext(now, out)
 	default:
-		if r.refusal != core.CodeNotReady || a.Code != core.CodeWrongClock { // a clock that is not compared yet may be right
+		if r.refusal != contract.CodeNotReady || a.Code != contract.CodeWrongClock { // a clock that is not compared yet may be right
 			r.refusal = a.Code
 		}
 		r.askNext(now, out)
@@ -356,8 +357,8 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 }
 
 // isResult reports whether the code of an answer says what the owners have decided.
-func isResult(code core.Code) bool {
-	return code == core.CodeOK || code == core.CodeNotFound || code == core.CodeConditionFailed
+func isResult(code contract.Code) bool {
+	return code == contract.CodeOK || code == contract.CodeNotFound || code == contract.CodeConditionFailed
 }
 
 // awaits reports whether a node is the one that was asked last.
@@ -378,11 +379,11 @@ func (r *request) wake(now core.Now, out *core.Out) {
 	case r.failed:
 		r.fail(now, out)
 		return
-	case now.Mono >= r.Deadline && len(r.asked) == 0 && r.refusal == core.CodeNotReady:
-		r.end(now, core.CodeNotReady, nil, out)
+	case now.Mono >= r.Deadline && len(r.asked) == 0 && r.refusal == contract.CodeNotReady:
+		r.end(now, contract.CodeNotReady, nil, out)
 		return
 	case now.Mono >= r.Deadline:
-		r.end(now, core.CodeTimeout, nil, out)
+		r.end(now, contract.CodeTimeout, nil, out)
 		return
 	case r.keepsWaiting(now, out), r.waitsForNeededOwner(now, out):
 		return
@@ -397,7 +398,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 }
 
 // end ends a request that has begun, and answers the client. value is nil if there is no result.
-func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, out *core.Out) {
+func (r *request) end(now core.Now, code contract.Code, value *core.GuardedValue, out *core.Out) {
 	invariant.Check(r.id != 0, "a request ends once")
 	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target(value))
 	if !r.Background {
@@ -408,7 +409,7 @@ func (r *request) end(now core.Now, code core.Code, value *core.GuardedValue, ou
 }
 
 // answer answers the client.
-func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out) {
+func (r *request) answer(code contract.Code, value *core.GuardedValue, out *core.Out) {
 	invariant.Check(r.m.clients > 0, "a client gets one answer")
 	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
 	r.countStep(-1)
@@ -418,7 +419,7 @@ func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out
 			delete(m.open, key)
 		}
 		switch {
-		case code == core.CodeOK:
+		case code == contract.CodeOK:
 			result.Outcome = core.Written
 			if g := m.view.Guard; g != nil {
 				result.Acknowledged = g.Live[0].Majority(r.partition)
@@ -428,21 +429,21 @@ func (r *request) answer(code core.Code, value *core.GuardedValue, out *core.Out
 			result.Code = codeOfUnknown(code)
 		}
 	}
-	result.Contended = r.contended && result.Code == core.CodeTimeout
+	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
 }
 
 // codeOfUnknown replaces the codes that tell clients that nothing was written.
-func codeOfUnknown(code core.Code) core.Code {
-	if code == core.CodeNoMajority || code == core.CodeStorageFull || code == core.CodeStopped {
+func codeOfUnknown(code contract.Code) contract.Code {
+	if code == contract.CodeNoMajority || code == contract.CodeStorageFull || code == contract.CodeStopped {
 		return code
 	}
-	return core.CodeTimeout
+	return contract.CodeTimeout
 }
 
 func (r *request) abandon(out *core.Out) {
 	r.m.end(&r.ticket)
-	r.answer(core.CodeStopped, nil, out)
+	r.answer(contract.CodeStopped, nil, out)
 }
 
 func countFunc[T any](all []T, counts func(T) bool) (n int) {

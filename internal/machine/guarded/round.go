@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -37,7 +38,7 @@ type proposal struct {
 
 	evicts *eviction // nil unless the background work is an eviction
 
-	code     core.Code // of its execution in the present round
+	code     contract.Code // of its execution in the present round
 	version  uint64
 	admitted bool // it has come before the present reservation
 	lastTry  bool // one of its rounds has failed for lack of space
@@ -113,7 +114,7 @@ func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, ou
 // propose adds a proposal to the next round for its key.
 func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 	m.proposals++
-	if code := m.mayPropose(now, p); code != core.CodeOK {
+	if code := m.mayPropose(now, p); code != contract.CodeOK {
 		m.answer(now, p, core.Proposed{Code: code}, out)
 		return
 	}
@@ -132,25 +133,25 @@ func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 }
 
 // mayPropose returns why this node does not take a proposal, or CodeOK.
-func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
+func (m *Machine) mayPropose(now core.Now, p *proposal) contract.Code {
 	needed := uint64(1)
 	if p.Write != nil {
 		needed += core.Ballot(min(p.Write.Above, core.MaxRestoredVersion)).Guard()
 	}
 	switch {
 	case p.deadline <= now.Mono:
-		return core.CodeTimeout
+		return contract.CodeTimeout
 	case p.from != nil && m.view.Shutdown != core.ShutdownNone: // the peer asks the next owner at once
-		return core.CodeNotReady
+		return contract.CodeNotReady
 	case m.view.Guard.NameOrZero().Number < needed:
 		m.need(now, needed)
-		return core.CodeNotReady
+		return contract.CodeNotReady
 	case m.proposals > maxRequests:
-		return core.CodeOverloaded
+		return contract.CodeOverloaded
 	case p.Write != nil && needsWallClock(&p.Write.Value):
 		return m.clockCode(now)
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // answer ends a proposal.
@@ -193,7 +194,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		return
 	}
 	if m.view.Guard == nil { // this node has another cluster
-		r.fail(now, core.CodeNotReady, out)
+		r.fail(now, contract.CodeNotReady, out)
 		return
 	}
 	own, votes, ready := r.loadOwn(onlyReads, out)
@@ -205,7 +206,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	case onlyReads:
 		r.beginRead(now, &own, votes, out)
 	case !r.chooseBallots(now, &own):
-		r.fail(now, core.CodeNotReady, out)
+		r.fail(now, contract.CodeNotReady, out)
 	case votes && r.mayBeShort(now, &own, out):
 		r.beginShort(now, &own, out)
 	default:
@@ -271,9 +272,9 @@ func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
 		switch {
 		case p.deadline <= now.Mono:
-			r.m.answer(now, p, core.Proposed{Code: core.CodeTimeout}, out)
+			r.m.answer(now, p, core.Proposed{Code: contract.CodeTimeout}, out)
 		case r.m.skipsList(now, p):
-			r.m.answer(now, p, core.Proposed{Code: core.CodeConditionFailed}, out)
+			r.m.answer(now, p, core.Proposed{Code: contract.CodeConditionFailed}, out)
 		default:
 			return r.m.waitsOnList(now, p) || r.m.waitsForReservation(now, p)
 		}
@@ -397,18 +398,18 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 // decode takes the state that was found as the next one. It ends all proposals if this node cannot judge it.
 func (r *rounds) decode(now core.Now, out *core.Out) bool {
 	var err error
-	code := core.CodeOK
+	code := contract.CodeOK
 	if r.next, err = decodeState(r.found.State); err != nil {
-		code = core.CodeUnsupported
+		code = contract.CodeUnsupported
 	} else if r.next.needsWallClock() {
 		// The value expires at a point in time. A node whose clock is ahead would end a lock that is still held.
 		code = r.m.clockCode(now)
 	}
 	r.next.deriveStamp(r.found.Accepted)
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		r.fail(now, code, out)
 	}
-	return code == core.CodeOK
+	return code == contract.CodeOK
 }
 
 // execute applies the waiting proposals to the state that was found, and asks the owners to accept the result.
@@ -453,15 +454,15 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	case p.Step.CleansUp():
 		p.code, p.version = r.next.cleanUp(p.Step, version), version
 	case p.evicts != nil && r.next.evict(p.evicts.version, version):
-		p.code, p.version = core.CodeOK, version
+		p.code, p.version = contract.CodeOK, version
 		p.evicts.removed = true
 	case r.lacksSpaceFor(p):
-		p.code = core.CodeStorageFull
+		p.code = contract.CodeStorageFull
 		return false
 	case p.Write != nil:
 		p.code, p.version = r.next.write(p.start, p.Propose, version)
 	default:
-		p.code = core.CodeOK
+		p.code = contract.CodeOK
 		return false
 	}
 	r.expire(now) // the client may have named a time that is past, or a hold may have ended
@@ -556,12 +557,12 @@ func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
 	case reads && p.Step != nil && len(value.Data) > core.MaxTransactionBytes:
 		// The transaction must fail. It reads hundreds of keys at a time, whose values could exhaust the memory of its node.
-		return core.Proposed{Code: core.CodeSetTooLarge}
+		return core.Proposed{Code: contract.CodeSetTooLarge}
 	case reads && value.Exists():
-		a.Code = core.CodeOK
+		a.Code = contract.CodeOK
 	case reads:
-		a.Code = core.CodeNotFound
-	case p.code != core.CodeConditionFailed:
+		a.Code = contract.CodeNotFound
+	case p.code != contract.CodeConditionFailed:
 		a.Value = core.GuardedValue{Version: p.version, Time: value.Time}
 	case p.Step != nil:
 		a.Value = core.GuardedValue{}
@@ -573,7 +574,7 @@ func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
 }
 
 // fail answers all running and waiting proposals with an error code.
-func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
+func (r *rounds) fail(now core.Now, code contract.Code, out *core.Out) {
 	for _, p := range slices.Concat(r.running, r.waiting) {
 		r.m.answer(now, p, core.Proposed{Code: code}, out)
 	}
@@ -590,12 +591,12 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 		return
 	}
 	code := r.obstacle()
-	if code == core.CodeStorageFull {
+	if code == contract.CodeStorageFull {
 		r.needsFullDisk = true
 		r.refuseForSpace(now, out)
 		return
 	}
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		r.fail(now, code, out)
 		return
 	}
@@ -635,7 +636,7 @@ func (r *rounds) giveWay(now core.Now, out *core.Out) {
 	// key again in its next pass.
 	for _, p := range slices.Concat(r.running, r.waiting) {
 		if p.isBackground() {
-			r.m.answer(now, p, core.Proposed{Code: core.CodeOverloaded}, out)
+			r.m.answer(now, p, core.Proposed{Code: contract.CodeOverloaded}, out)
 		}
 	}
 	r.running = slices.DeleteFunc(r.running, (*proposal).isBackground)

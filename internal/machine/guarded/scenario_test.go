@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -300,7 +301,7 @@ func waitForDistantOwner(t *testing.T) string {
 	})
 	read := c.submit(asked, &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
 	create := c.at("other").create(asked, "x")
-	if c.run(near, 3*time.Second); read.Code != core.CodeNotFound || !create.won() {
+	if c.run(near, 3*time.Second); read.Code != contract.CodeNotFound || !create.won() {
 		return fmt.Sprintf("a read ends with %v, and a write with %v", read.Code, create.Code)
 	}
 	return ""
@@ -327,7 +328,7 @@ func lateAfterLoss(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("y"))
 	x, _, second, third := c.forward()
-	if c.run("d"+second+third, minPatience+time.Millisecond); x.Code != core.CodeConditionFailed {
+	if c.run("d"+second+third, minPatience+time.Millisecond); x.Code != contract.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
 	c.write(each(second)[0], core.GuardedWrite{}) // before the limit of the first try

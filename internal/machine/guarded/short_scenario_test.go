@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -116,7 +117,7 @@ func shortNoBase(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
 	c.set("d"+second+third, value("y"))
 	x := c.createHigh(first)
-	if c.Deliver(among("abc")); x.Code != core.CodeConditionFailed {
+	if c.Deliver(among("abc")); x.Code != contract.CodeConditionFailed {
 		return fmt.Sprintf("the create of an existing key ends with %v", x.Code)
 	}
 	return ""
@@ -151,7 +152,7 @@ func shortSameRange(t *testing.T) string {
 	c.deliverOnly("d", third)
 	x := c.createHigh(first)
 	late := c.Queue[slices.IndexFunc(c.Queue, func(e core.Envelope) bool { return string(e.To) == second })]
-	if c.run(first+third, 2*peerTimeout); x.Code != core.CodeConditionFailed {
+	if c.run(first+third, 2*peerTimeout); x.Code != contract.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
 	c.Queue = []core.Envelope{late}
@@ -196,7 +197,7 @@ func shortOneAge(t *testing.T) string {
 	c.restart(id.Node(third))
 	c.run("abc", 2*time.Second)
 	y := c.create(id.Node(first), "y")
-	if c.run("abc", time.Second); y.Code != core.CodeConditionFailed {
+	if c.run("abc", time.Second); y.Code != contract.CodeConditionFailed {
 		return fmt.Sprintf("the create of a lock that is held ends with %v", y.Code)
 	}
 	return ""

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -67,7 +68,7 @@ func TestFullOwnersStoreNoShortRound(t *testing.T) {
 	c, first, second, third := newLedCluster(t)
 	c.nodes[id.Node(second)].full, c.nodes[id.Node(third)].full = true, true
 	x := c.create(id.Node(first), "x")
-	if c.run("abc", time.Second); x.Code != core.CodeStorageFull || c.read("abc") != missing {
+	if c.run("abc", time.Second); x.Code != contract.CodeStorageFull || c.read("abc") != missing {
 		t.Errorf("the create has ended with %v, and a read shows %s", x.Code, c.read("abc"))
 	}
 	c.at("y").create(id.Node(first), "y")

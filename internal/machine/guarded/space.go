@@ -3,6 +3,7 @@ package guarded
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -176,7 +177,7 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 	r.waiting = nil
 	for _, p := range proposals {
 		if p.isBackground() || p.lastTry || p.needsSpace(stored) && !p.loses(stored) {
-			r.m.answer(now, p, core.Proposed{Code: core.CodeStorageFull}, out)
+			r.m.answer(now, p, core.Proposed{Code: contract.CodeStorageFull}, out)
 			continue
 		}
 		p.lastTry = true
@@ -188,6 +189,6 @@ func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 // usesReserve reports whether full disks should accept the present round, whatever space it needs.
 func (r *rounds) usesReserve() bool {
 	// Background work can wait for space. A full owner that catches up would otherwise use up its reserve.
-	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return !p.isBackground() && p.code != core.CodeStorageFull })
+	clientWaits := slices.ContainsFunc(r.running, func(p *proposal) bool { return !p.isBackground() && p.code != contract.CodeStorageFull })
 	return r.needsFullDisk && clientWaits
 }

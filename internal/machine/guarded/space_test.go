@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -46,10 +47,10 @@ func TestRefusedWriteLeavesTheKeyAsItWas(t *testing.T) {
 			read := c.get() // these two share the round of the write
 			create := c.create("a", "larger")
 			c.run(nodes, time.Second)
-			if write.Code != core.CodeStorageFull || write.Outcome != core.NotWritten {
+			if write.Code != contract.CodeStorageFull || write.Outcome != core.NotWritten {
 				t.Errorf("the write ends with %v and %v", write.Code, write.Outcome)
 			}
-			if !read.won() || create.Code != core.CodeConditionFailed {
+			if !read.won() || create.Code != contract.CodeConditionFailed {
 				t.Errorf("the read ends with %v, and the create with %v", read.Code, create.Code)
 			}
 			if bad := c.mustRead(nodes, "x"); bad != "" {
@@ -100,7 +101,7 @@ func TestReserveHasLimits(t *testing.T) {
 	c := withFullOwner(t)
 	c.set("abc", value("larger"))
 	c.nodes["b"].reserveUsed = true
-	if bad := c.mustRead("ab", core.CodeStorageFull.String()); bad != "" {
+	if bad := c.mustRead("ab", contract.CodeStorageFull.String()); bad != "" {
 		t.Error(bad)
 	}
 	c.nodes["b"].keepsHeadroom = true
@@ -113,7 +114,7 @@ func TestRefusedCreateDoesNotFailARead(t *testing.T) {
 	create := c.at("new").create("a", "x")
 	read := c.get()
 	c.run("ab", time.Second)
-	if create.Code != core.CodeStorageFull || read.Code != core.CodeNotFound {
+	if create.Code != contract.CodeStorageFull || read.Code != contract.CodeNotFound {
 		t.Errorf("the create ends with %v, and the read with %v", create.Code, read.Code)
 	}
 }
@@ -125,7 +126,7 @@ func TestRefusedTransactionLeavesItsKeysReadable(t *testing.T) {
 	c.nodes["b"].reserveUsed = true
 	c.judge("a", "c", core.Dead)
 	hold := c.begin(incrementBoth).before(core.HoldStep).do(0)
-	if hold.Code != core.CodeStorageFull {
+	if hold.Code != contract.CodeStorageFull {
 		t.Errorf("the hold ends with %v", hold.Code)
 	}
 	c.want("1", "1")
@@ -138,8 +139,8 @@ func TestSmallChangesNeedHeadroomOrReserve(t *testing.T) {
 	for name, next := range map[string]core.GuardedValue{"delete": {}, "new TTL": expiring} {
 		for _, test := range []struct {
 			keepsHeadroom, reserveUsed bool
-			want                       core.Code
-		}{{true, true, core.CodeOK}, {false, false, core.CodeOK}, {false, true, core.CodeStorageFull}} {
+			want                       contract.Code
+		}{{true, true, contract.CodeOK}, {false, false, contract.CodeOK}, {false, true, contract.CodeStorageFull}} {
 			c := newCluster(t, "abc")
 			c.set("abc", value("x"))
 			for _, n := range c.nodes {
@@ -174,7 +175,7 @@ func TestFullOwnersPaceRewrites(t *testing.T) {
 	}
 	change := c.write("a", core.GuardedWrite{Value: value("y")})
 	c.run("abc", time.Second)
-	if change.Code != core.CodeStorageFull {
+	if change.Code != contract.CodeStorageFull {
 		t.Errorf("the change ends with %v", change.Code)
 	}
 	if bad := c.mustRead("abc", "x"); bad != "" {
@@ -193,7 +194,7 @@ func TestChangesLeaveTheReserveForDeletes(t *testing.T) {
 	c.run("abc", time.Second)
 	remove := c.write("a", core.GuardedWrite{})
 	c.run("abc", time.Second)
-	if change.Code != core.CodeStorageFull || !remove.won() {
+	if change.Code != contract.CodeStorageFull || !remove.won() {
 		t.Errorf("the change ends with %v, and the delete with %v", change.Code, remove.Code)
 	}
 }
@@ -204,7 +205,7 @@ func TestFlushListsKeysThatCannotBeRead(t *testing.T) {
 	c.set("ac", value("x"))
 	c.nodes["b"].full, c.nodes["b"].reserveUsed = true, true
 	c.judge("a", "c", core.Dead)
-	if got := c.listed("ab"); got != core.CodeStorageFull.String() {
+	if got := c.listed("ab"); got != contract.CodeStorageFull.String() {
 		t.Fatalf("a list ends with %q", got)
 	}
 	r := c.submit("a", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{ForDelete: true}, List: &core.ListOptions{}})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -127,20 +128,20 @@ func (s *state) size() (n int) {
 // write executes a write of a process after advance, unless that was done before. It gets the version next if it succeeds.
 // write returns the code and the version of the outcome. With other codes than CodeOK and CodeConditionFailed nothing was
 // executed.
-func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Code, version uint64) {
+func (s *state) write(start uint64, m *core.Propose, next uint64) (code contract.Code, version uint64) {
 	from := s.find(start)
 	switch {
 	case from == nil:
-		return core.CodeOverloaded, 0
+		return contract.CodeOverloaded, 0
 	case m.Serial < from.open:
-		return core.CodeTimeout, 0
+		return contract.CodeTimeout, 0
 	}
 	if i := slices.IndexFunc(from.outcomes, func(o outcome) bool { return o.serial == m.Serial }); i >= 0 {
 		// This is a repeat. A second execution could create a key again that another client has seen and deleted.
 		return from.outcomes[i].result()
 	}
 	if s.size() >= maxOutcomes {
-		return core.CodeOverloaded, 0
+		return contract.CodeOverloaded, 0
 	}
 	if s.hold != nil && m.Step == nil {
 		return codeHeld, 0
@@ -168,11 +169,11 @@ func (s *state) tryWrite(m *core.Propose, version uint64) bool {
 	return holds
 }
 
-func (o outcome) result() (code core.Code, version uint64) {
+func (o outcome) result() (code contract.Code, version uint64) {
 	if o.version == 0 {
-		return core.CodeConditionFailed, 0
+		return contract.CodeConditionFailed, 0
 	}
-	return core.CodeOK, o.version
+	return contract.CodeOK, o.version
 }
 
 // Each state and record begins with formatVersion, except that a state whose value has a TTL begins with formatAges, and a

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -189,7 +190,7 @@ func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record, turn time.Du
 		return s.m.holdAge(now, key, found.hold.id, age) >= oldHold+turn
 	case found.value.Exists():
 		late := core.MaxClockError + turn
-		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
+		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == contract.CodeOK)
 	}
 	found.age(age - turn)
 	return found.isEmpty() && age >= turn

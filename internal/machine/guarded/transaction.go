@@ -5,13 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // codeHeld is the code of a write that a round has not executed, because the key is held. It never leaves the proposer.
-const codeHeld = core.CodeNotReady
+const codeHeld = contract.CodeNotReady
 
 // An encoded hold begins with one of these numbers.
 const (
@@ -98,12 +99,12 @@ func (s *state) install(value *core.GuardedValue, version uint64) {
 }
 
 // cleanUp executes a step that ends an attempt. next is an unused ballot, for a version or a stamp.
-func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
+func (s *state) cleanUp(step *core.GuardedStep, next uint64) contract.Code {
 	isReceipt := func(r receipt) bool { return r.id == step.ID }
 	switch {
 	case step.Kind == core.DecideStep && !slices.ContainsFunc(s.receipts, isReceipt):
 		s.abort(step.Stamp, next)
-		return core.CodeConditionFailed
+		return contract.CodeConditionFailed
 	case step.Kind == core.DropReceiptStep:
 		s.receipts = slices.DeleteFunc(s.receipts, isReceipt)
 	case s.hold == nil || s.hold.id != step.ID:
@@ -113,7 +114,7 @@ func (s *state) cleanUp(step *core.GuardedStep, next uint64) core.Code {
 	case step.Kind == core.ReleaseStep:
 		s.hold = nil
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // abort makes sure that a commit which expects a stamp fails.

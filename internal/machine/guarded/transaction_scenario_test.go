@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -125,7 +126,9 @@ func (x *transaction) finish() batch.Result {
 	return x.result
 }
 
-func unknownOutcome() core.Result { return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown} }
+func unknownOutcome() core.Result {
+	return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+}
 
 // mustHave returns a failure unless the keys x and y have these values.
 func (c *cluster) mustHave(x, y string) string {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -31,7 +32,7 @@ func TestRequestsWaitForAHold(t *testing.T) {
 	}
 	rounds := c.nodes["a"].counters.Rounds
 	x.step()
-	if !read.won() || string(read.Guarded.Data) != "1" || create.Code != core.CodeConditionFailed || c.nodes["a"].counters.Rounds != rounds+1 {
+	if !read.won() || string(read.Guarded.Data) != "1" || create.Code != contract.CodeConditionFailed || c.nodes["a"].counters.Rounds != rounds+1 {
 		t.Errorf("the round that ends the hold answers %+v and %+v", read, create)
 	}
 	if x.finish(); len(c.stored("a", "y").receipts) > 0 {
@@ -74,14 +75,14 @@ func TestHoldOutlastsAFailedDecision(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.begin(incrementBoth).before(core.InstallStep)
 	a := c.nodes["a"]
-	var code core.Code
+	var code contract.Code
 	c.step("a", func(now core.Now, out *core.Out) {
 		key := core.NewGuardedKey(1, core.NewKey("x"))
 		a.endHold(now, key, c.stored("a", "x").hold, out, func(_ core.Now, answer *core.Proposed, _ *core.Out) { code = answer.Code })
 	})
 	c.Queue = nil
 	c.run("abc", peercall.AnswerTime+time.Second)
-	if code != core.CodeTimeout {
+	if code != contract.CodeTimeout {
 		t.Errorf("the attempt to end the hold has the code %v", code)
 	}
 	c.want("1", "1")
@@ -129,7 +130,7 @@ func TestTransactionWinsAtBusyKeys(t *testing.T) {
 			c.Deliver(among("abc"))
 			x.step()
 		}
-		if x.result.Code != core.CodeOK || slices.ContainsFunc(writes, func(r *reply) bool { return !r.won() }) {
+		if x.result.Code != contract.CodeOK || slices.ContainsFunc(writes, func(r *reply) bool { return !r.won() }) {
 			t.Errorf("%s ends with %v, or a write still waits", source, x.result.Code)
 		}
 	}
@@ -203,7 +204,7 @@ func TestFullOwnersEndHolds(t *testing.T) {
 			n.full = true
 		}
 		c.want(want, want)
-		if r := c.begin(incrementBoth).finish(); r.Code != core.CodeStorageFull || r.Outcome != core.NotWritten {
+		if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeStorageFull || r.Outcome != core.NotWritten {
 			t.Errorf("a further transaction ends with %v, %v", r.Code, r.Outcome)
 		}
 		c.want(want, want)
@@ -220,7 +221,7 @@ func TestReceiptsAreLimited(t *testing.T) {
 			t.Fatalf("commit %d ends with %v", i, r.Code)
 		}
 	}
-	if r := c.begin(incrementBoth).finish(); r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten || c.stored("a", "x").hold != nil {
+	if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten || c.stored("a", "x").hold != nil {
 		t.Errorf("a transaction ends with %v, %v, or leaves its hold", r.Code, r.Outcome)
 	}
 }
@@ -234,7 +235,7 @@ func TestPlainWritesChangeTheStamp(t *testing.T) {
 	if s := c.stored("b", "y"); s.format() != formatVersion {
 		t.Errorf("the delete is stored as %+v", s)
 	}
-	if r := x.do(0); r.Code != core.CodeConditionFailed {
+	if r := x.do(0); r.Code != contract.CodeConditionFailed {
 		t.Errorf("the commit ends with %v", r.Code)
 	}
 }
@@ -258,7 +259,7 @@ func TestKeyKeepsTheHighestTime(t *testing.T) {
 	}
 	c.run("abc", time.Second)
 	c.setView("a", func(v *core.View) { v.Clock.State = core.ClockWrong })
-	if with, without := c.begin(seconds).finish(), c.begin(incrementBoth).finish(); with.Code != core.CodeWrongClock || without.Code != core.CodeOK {
+	if with, without := c.begin(seconds).finish(), c.begin(incrementBoth).finish(); with.Code != contract.CodeWrongClock || without.Code != contract.CodeOK {
 		t.Errorf("with a wrong clock, a script ends with %v if it calls TIME, and otherwise with %v", with.Code, without.Code)
 	}
 }

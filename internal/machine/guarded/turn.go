@@ -3,6 +3,7 @@ package guarded
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -71,9 +72,9 @@ func (m *Machine) noteOutcome(now core.Now, p *proposal) {
 	}
 	t := m.turns[string(p.Key.Data())]
 	switch {
-	case t != nil && p.losses() <= t.losses, t == nil && p.code != core.CodeConditionFailed:
+	case t != nil && p.losses() <= t.losses, t == nil && p.code != contract.CodeConditionFailed:
 		return
-	case p.code != core.CodeConditionFailed:
+	case p.code != contract.CodeConditionFailed:
 		t.losses, t.until = 0, 0
 		return
 	case t == nil:
@@ -93,7 +94,7 @@ func (m *Machine) noteOutcome(now core.Now, p *proposal) {
 // wake has the senders of the held writes repeat them. The turn is forgotten if the loser has not come back.
 func (t *turn) wake(now core.Now, out *core.Out) {
 	for _, p := range t.held {
-		t.m.answer(now, p, core.Proposed{Code: core.CodeOverloaded, Again: true}, out)
+		t.m.answer(now, p, core.Proposed{Code: contract.CodeOverloaded, Again: true}, out)
 	}
 	if t.held = nil; now.Mono < t.lost+maxTurn {
 		t.m.wakeAt(&t.ticket, t.lost+maxTurn)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -11,8 +12,8 @@ import (
 func (c *cluster) lose(losses uint32) {
 	c.t.Helper()
 	r := c.write("a", core.GuardedWrite{If: core.IfMissing, Value: value("slow"), Losses: losses})
-	if c.Deliver(among("abc")); r.Code != core.CodeConditionFailed {
-		c.t.Fatalf("the write with %d losses has the code %v; want %v", losses, r.Code, core.CodeConditionFailed)
+	if c.Deliver(among("abc")); r.Code != contract.CodeConditionFailed {
+		c.t.Fatalf("the write with %d losses has the code %v; want %v", losses, r.Code, contract.CodeConditionFailed)
 	}
 }
 

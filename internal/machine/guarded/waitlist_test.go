@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -29,7 +30,7 @@ func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
 		waits = append(waits, c.sendStep(core.WaitStep, attempt, 0))
 	}
 	for turn, attempt := range attempts {
-		if r := c.sendStep(core.ReadStep, 9, 0); r.Code != core.CodeConditionFailed {
+		if r := c.sendStep(core.ReadStep, 9, 0); r.Code != contract.CodeConditionFailed {
 			t.Errorf("a read that skips the list ends with %v", r.Code)
 		}
 		if turn != 1 { // this attempt gives up before it reserves the key
@@ -43,7 +44,7 @@ func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
 		}
 		c.sendStep(core.ReleaseStep, attempt, 0)
 	}
-	if r := c.sendStep(core.ReadStep, 9, 0); r.Code != core.CodeNotFound {
+	if r := c.sendStep(core.ReadStep, 9, 0); r.Code != contract.CodeNotFound {
 		t.Errorf("after all turns a read ends with %v", r.Code)
 	}
 }
@@ -57,7 +58,7 @@ func TestAbandonedTurnEnds(t *testing.T) {
 		}
 		next := c.sendStep(core.WaitStep, 2, 0)
 		c.run("abc", transactionPatience+2*maxHold)
-		if next.Code != core.CodeNotFound {
+		if next.Code != contract.CodeNotFound {
 			t.Errorf("the next attempt has the code %v", next.Code)
 		}
 		c.run("abc", 2*rememberBlocked)

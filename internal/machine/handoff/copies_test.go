@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -60,7 +61,7 @@ func (l *lonely) write() {
 		if !b.Owns(3) {
 			w.For = l.list[:3]
 		}
-		if r := b.replica.Write(w, &b.out); r.Code != core.CodeOK {
+		if r := b.replica.Write(w, &b.out); r.Code != contract.CodeOK {
 			l.t.Fatal(r.Code)
 		}
 		if b.Owns(3) {

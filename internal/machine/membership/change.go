@@ -3,6 +3,7 @@ package membership
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -14,16 +15,16 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 	st := m.Status()
 	c := m.votingChange(now, &st, q.Change)
 	c.Request = q
-	refuse := func(code core.Code, why string) {
+	refuse := func(code contract.Code, why string) {
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
 	}
 	switch {
 	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
-		refuse(core.CodeNotReady, "this node is not in a cluster yet")
+		refuse(contract.CodeNotReady, "this node is not in a cluster yet")
 	case m.topology.Forming():
-		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
+		refuse(contract.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
 	case st.VotersLost && !c.AcceptsLoss && len(c.Lost) == 0:
-		refuse(core.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to continue")
+		refuse(contract.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to continue")
 	default:
 		m.voting.Add(now, c, out)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -58,7 +59,7 @@ func (n *node) divide(t *testing.T, copies ...core.Copies) {
 	n.replies = nil
 	n.request(core.Change{Kind: core.SetReplicas, Copies: copies})
 	n.world.run(2 * time.Second)
-	if len(n.replies) != 1 || n.replies[0].Result.Code != core.CodeOK {
+	if len(n.replies) != 1 || n.replies[0].Result.Code != contract.CodeOK {
 		t.Fatalf("the cluster is not divided: %+v", n.replies)
 	}
 }
@@ -199,17 +200,17 @@ func TestRemovedDatacentre(t *testing.T) {
 			w.run(2 * time.Second)
 			return left[0].replies[0]
 		}
-		if r := remove(true); r.Result.Code != core.CodeRefused {
+		if r := remove(true); r.Result.Code != contract.CodeRefused {
 			t.Errorf("%s is removed while it is alive", lost)
 		}
 		for _, n := range gone {
 			n.crash()
 		}
 		w.run(time.Minute)
-		if r := remove(false); r.Result.Code != core.CodeRefused {
+		if r := remove(false); r.Result.Code != contract.CodeRefused {
 			t.Errorf("%s is removed without --force", lost)
 		}
-		if r := remove(true); r.Result.Code != core.CodeOK {
+		if r := remove(true); r.Result.Code != contract.CodeOK {
 			t.Fatalf("%s is not removed: %s", lost, r.Detail)
 		}
 		w.run(10 * time.Second)
@@ -318,7 +319,7 @@ func TestFirstCopiesAreNotCancelled(t *testing.T) {
 	}
 	us[0].request(core.Change{Kind: core.CancelChange})
 	w.run(30 * time.Second)
-	if r := us[0].replies; len(r) != 1 || r[0].Result.Code != core.CodeRefused {
+	if r := us[0].replies; len(r) != 1 || r[0].Result.Code != contract.CodeRefused {
 		t.Errorf("the answer is %+v", r)
 	}
 	expectDatacentres(t, "after the refusal", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -21,7 +22,7 @@ func TestNamesOfDatacentres(t *testing.T) {
 			{Datacentre: "eu", Replicas: 1}, {Datacentre: "us", Replicas: 1}, {Datacentre: name, Replicas: 1},
 		}})
 		w.run(2 * time.Second)
-		if r := eu[0].replies; len(r) != 1 || r[0].Result.Code != core.CodeRefused || r[0].Detail != want {
+		if r := eu[0].replies; len(r) != 1 || r[0].Result.Code != contract.CodeRefused || r[0].Detail != want {
 			t.Errorf("%q: %+v; want %q", name, r, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -42,12 +43,12 @@ func (n *node) removes(t *testing.T, datacentre string) {
 	n.replies = nil
 	n.request(core.Change{Kind: core.RemoveNodes, Datacentre: datacentre, Force: true})
 	n.world.run(2 * time.Second)
-	if len(n.replies) != 1 || n.replies[0].Result.Code != core.CodeOK {
+	if len(n.replies) != 1 || n.replies[0].Result.Code != contract.CodeOK {
 		t.Fatalf("%s is not removed: %+v", datacentre, n.replies)
 	}
 	n.request(core.Change{Kind: core.RemoveNodes, Datacentre: datacentre, Force: true}) // the first answer may be lost
 	n.world.run(10 * time.Second)
-	if r := n.replies[len(n.replies)-1]; r.Result.Code != core.CodeOK || len(r.Notes) != 1 {
+	if r := n.replies[len(n.replies)-1]; r.Result.Code != contract.CodeOK || len(r.Notes) != 1 {
 		t.Errorf("the second request to remove %s ends with %+v", datacentre, r)
 	}
 }

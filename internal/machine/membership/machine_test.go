@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -329,7 +330,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 	for i := range 300 {
 		many = append(many, fmt.Sprintf("host%d:1", i))
 	}
-	join := func(seeds ...string) (core.Code, string) {
+	join := func(seeds ...string) (contract.Code, string) {
 		var out core.Out
 		n.machine.Join(n.now(), &core.Request{Seeds: seeds, Deadline: time.Hour}, &out)
 		if len(out.Replies) == 0 {
@@ -346,7 +347,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 		{[]string{strings.Repeat("a", 300)}, "seed 1 has 300 bytes"},
 		{many, "at most 256 are allowed"},
 	} {
-		if code, detail := join(tt.seeds...); code != core.CodeRefused || !strings.Contains(detail, tt.want) {
+		if code, detail := join(tt.seeds...); code != contract.CodeRefused || !strings.Contains(detail, tt.want) {
 			t.Errorf("Join(%.30q) = %v %q; want refused, %q", tt.seeds, code, detail, tt.want)
 		}
 	}
@@ -355,7 +356,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 			t.Fatalf("join %d ended with %v %q", i, code, detail)
 		}
 	}
-	if code, _ := join("silent:1"); code != core.CodeOverloaded {
+	if code, _ := join("silent:1"); code != contract.CodeOverloaded {
 		t.Errorf("a join above the limit ended with %v", code)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -106,7 +107,7 @@ func twoLines(t *testing.T) string {
 // TestAcceptLostVoters checks when the loss is refused, and that two nodes which accept it at once begin the same line.
 func TestAcceptLostVoters(t *testing.T) {
 	c := newMisled(t)
-	expect := func(change core.Change, code core.Code, text string) {
+	expect := func(change core.Change, code contract.Code, text string) {
 		t.Helper()
 		c.n1.request(change)
 		c.run(time.Second)
@@ -115,17 +116,17 @@ func TestAcceptLostVoters(t *testing.T) {
 		}
 	}
 	accept := core.Change{Kind: core.AcceptLoss, Force: true}
-	expect(core.Change{Kind: core.SetReplicas, Replicas: 1}, core.CodeQuorum, "have lost their disks")
-	expect(core.Change{Kind: core.AcceptLoss}, core.CodeRefused, "creates a second cluster")
+	expect(core.Change{Kind: core.SetReplicas, Replicas: 1}, contract.CodeQuorum, "have lost their disks")
+	expect(core.Change{Kind: core.AcceptLoss}, contract.CodeRefused, "creates a second cluster")
 	c.spare.crash()
 	c.run(30 * time.Second)
-	expect(accept, core.CodeRefused, "may know of further voters: spare")
+	expect(accept, contract.CodeRefused, "may know of further voters: spare")
 	if err := c.spare.begin(); err != nil {
 		t.Fatal(err)
 	}
 	c.run(30 * time.Second)
 	c.spare.request(accept)
-	expect(accept, core.CodeOK, "")
+	expect(accept, contract.CodeOK, "")
 	c.run(10 * time.Second)
 	own, spare := c.n1.machine.Status(), c.spare.machine.Status()
 	if len(own.Decisions.Line) != 1 || !own.Decisions.Equal(&spare.Decisions) || len(own.OtherLine) > 0 || c.n1.view.Unadmitted {
@@ -167,7 +168,7 @@ func TestForcedRemovalWithoutVoters(t *testing.T) {
 	c.run(30 * time.Second)
 	c.n1.request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"spare"}, Force: true})
 	c.run(5 * time.Second)
-	if st := c.n1.machine.Status(); c.n1.latestCode() != core.CodeOK || st.VotersLost || len(st.Decisions.Line) != 1 {
+	if st := c.n1.machine.Status(); c.n1.latestCode() != contract.CodeOK || st.VotersLost || len(st.Decisions.Line) != 1 {
 		t.Errorf("the removal ends with %v and %+v", c.n1.latestCode(), st.Decisions)
 	}
 }

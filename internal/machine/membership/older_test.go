@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -262,7 +263,7 @@ func TestOlderProgramDuringTheDecision(t *testing.T) {
 	}
 	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(time.Second)
-	if code := nodes[0].latestCode(); code != core.CodeOK {
+	if code := nodes[0].latestCode(); code != contract.CodeOK {
 		t.Errorf("the removal of n4 ends with %v", code)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -22,7 +23,7 @@ func (n *node) request(c core.Change) {
 }
 
 // latestCode returns the result of the last request.
-func (n *node) latestCode() core.Code {
+func (n *node) latestCode() contract.Code {
 	if len(n.replies) == 0 {
 		return 0
 	}
@@ -43,7 +44,7 @@ func removedReturns(t *testing.T) string {
 	w.run(15 * time.Second)
 	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(3 * time.Second)
-	if code := nodes[0].latestCode(); code != core.CodeOK || nodes[1].lists("n4") {
+	if code := nodes[0].latestCode(); code != contract.CodeOK || nodes[1].lists("n4") {
 		t.Fatalf("n4 is not removed: %v", code)
 	}
 	if err := nodes[3].begin(); err != nil {
@@ -92,7 +93,7 @@ func earlierDisk(t *testing.T) string {
 	w.run(15 * time.Second)
 	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true})
 	w.run(3 * time.Second)
-	if code := nodes[0].latestCode(); code != core.CodeOK {
+	if code := nodes[0].latestCode(); code != contract.CodeOK {
 		t.Fatalf("n4 is not removed: %v", code)
 	}
 	cutBetween(w, nodes[:4], nodes[4:], false)
@@ -130,7 +131,7 @@ func earlierVoter(t *testing.T) string {
 	for _, n := range []id.Node{"n3", "n4"} {
 		nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{n}, Force: true})
 		w.run(10 * time.Second)
-		if code := nodes[0].latestCode(); code != core.CodeOK {
+		if code := nodes[0].latestCode(); code != contract.CodeOK {
 			return fmt.Sprintf("the removal of %s ends with %v", n, code)
 		}
 	}
@@ -176,13 +177,13 @@ func lastCopyWarning(t *testing.T) string {
 	remove := core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4", "n5"}}
 	nodes[0].request(remove)
 	w.run(time.Second)
-	if nodes[0].latestCode() == core.CodeOK {
+	if nodes[0].latestCode() == contract.CodeOK {
 		return "two of three owners are removed without a warning"
 	}
 	remove.Force = true
 	nodes[0].request(remove)
 	w.run(time.Second)
-	if code := nodes[0].latestCode(); code != core.CodeOK {
+	if code := nodes[0].latestCode(); code != contract.CodeOK {
 		t.Fatalf("a forced removal ends with %v", code)
 	}
 	return ""
@@ -320,13 +321,13 @@ func removeOnlyVoter(t *testing.T, w *world, left []*node) {
 	remove := core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n1"}}
 	left[0].request(remove)
 	w.run(6 * time.Second)
-	if code := left[0].latestCode(); code == core.CodeOK {
+	if code := left[0].latestCode(); code == contract.CodeOK {
 		t.Error("n1 is removed without force, though only it has the data")
 	}
 	remove.Force = true
 	left[0].request(remove)
 	w.run(6 * time.Second)
-	if code := left[0].latestCode(); code != core.CodeOK {
+	if code := left[0].latestCode(); code != contract.CodeOK {
 		t.Errorf("n1 cannot be removed: %v", code)
 	}
 	w.run(4 * time.Minute)

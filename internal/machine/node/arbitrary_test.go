@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -429,7 +430,7 @@ func (c *chaos) forgeAnswer(request core.Message) core.Message {
 		&core.Postponed{Bytes: oneOf(c, 0, core.MaxGuardedStateBytes)},
 		&core.Accepted{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Lived: oneOf(c, 0, time.Hour)},
 		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: c.guardedKey(), Ballot: c.ballot(), State: c.state()}}, Through: c.guardedKey()},
-		&core.Proposed{Code: oneOf(c, core.CodeOK, core.CodeNotReady, core.CodeOverloaded), Again: c.chance(50)},
+		&core.Proposed{Code: oneOf(c, contract.CodeOK, contract.CodeNotReady, contract.CodeOverloaded), Again: c.chance(50)},
 		&core.CellsReply{Depth: uint8(c.IntN(3)), Cells: make([]core.TreeCell, c.IntN(5))},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: key}}},
 		&core.Applied{},

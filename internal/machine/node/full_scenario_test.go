@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -128,7 +129,7 @@ func (p *fullNode) answer(t *testing.T, n id.Node, how string) {
 	case "stored":
 		m = &core.Applied{}
 	case "done":
-		m = &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}}
+		m = &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}}
 	}
 	p.Deliver(p.now, &core.Envelope{
 		From: n, To: "a", Cluster: cluster, Req: e.Req, Start: e.Start, Reply: true,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -114,7 +115,7 @@ func TestInspectHint(t *testing.T) {
 		s.Submit(s.now, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey(key)}, &s.out)
 		return s.out.Replies, s.out.RepliesHeld
 	}
-	if now, _ := inspect("k"); len(now) != 1 || now[0].Result.Code != core.CodeNotFound || now[0].Result.Hint != nil {
+	if now, _ := inspect("k"); len(now) != 1 || now[0].Result.Code != contract.CodeNotFound || now[0].Result.Hint != nil {
 		t.Errorf("without a hint: answered %+v", now)
 	}
 	s.ask("k", &core.Hint{Key: newKey("k"), Set: someSet("w"), Owner: "b"})
@@ -131,7 +132,7 @@ func TestInspectHintWithoutLayout(t *testing.T) {
 	s := node.NewShard(node.Options{Self: "f", Start: 1, Shards: 1, N: 3, Coordinator: coordinator.Config{R: 2, W: 2}}, 0, coretest.NewStore())
 	var out core.Out
 	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey("k")}, &out)
-	if len(out.Replies) != 1 || out.Replies[0].Result.Code != core.CodeNotReady {
+	if len(out.Replies) != 1 || out.Replies[0].Result.Code != contract.CodeNotReady {
 		t.Errorf("answered %+v; want CodeNotReady", out.Replies)
 	}
 }

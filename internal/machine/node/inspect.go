@@ -1,13 +1,16 @@
 package node
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
 
 // inspect answers with this node's sibling set of a key, when it is durable.
 func (s *Shard) inspect(r *core.Request, out *core.Out) {
 	set, batch := s.replica.Read(r.Key, out)
-	result := core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
+	result := core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}
 	if set.IsEmpty() {
-		result.Code = core.CodeNotFound
+		result.Code = contract.CodeNotFound
 	}
 	inspected(r, result, batch, out)
 }
@@ -15,13 +18,13 @@ func (s *Shard) inspect(r *core.Request, out *core.Out) {
 // inspectHint answers with this node's hint or marker for a key, when it is durable.
 func (s *Shard) inspectHint(r *core.Request, out *core.Out) {
 	if s.view.ReadLayout() == nil {
-		inspected(r, core.Result{Code: core.CodeNotReady}, 0, out)
+		inspected(r, core.Result{Code: contract.CodeNotReady}, 0, out)
 		return
 	}
 	hint, batch := s.replica.InspectHint(r.Key, out)
-	result := core.Result{Code: core.CodeOK, Hint: hint}
+	result := core.Result{Code: contract.CodeOK, Hint: hint}
 	if hint == nil {
-		result.Code = core.CodeNotFound
+		result.Code = contract.CodeNotFound
 	}
 	inspected(r, result, batch, out)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -105,7 +106,7 @@ func (c *owners) carryOut(s *testShard) {
 		}
 		for _, r := range s.out.Replies {
 			c.latest = r.Result
-			if r.Result.Code == core.CodeOK {
+			if r.Result.Code == contract.CodeOK {
 				c.successes++
 			}
 		}

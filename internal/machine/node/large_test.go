@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -117,14 +118,14 @@ func TestLargeKeyKeepsItsLimit(t *testing.T) {
 	m := newLargeMap(t, types.MaxFields-1)
 	for i, step := range []struct {
 		request core.Request
-		want    core.Code
+		want    contract.Code
 	}{
-		{m.change(types.Put, -1, -2), core.CodeSetTooLarge},
-		{m.change(types.Put, -1), core.CodeOK},
-		{m.change(types.Add, -1), core.CodeOK},
-		{m.transaction(-2), core.CodeSetTooLarge},
-		{m.change(types.Remove, 0), core.CodeOK},
-		{m.transaction(-2), core.CodeOK},
+		{m.change(types.Put, -1, -2), contract.CodeSetTooLarge},
+		{m.change(types.Put, -1), contract.CodeOK},
+		{m.change(types.Add, -1), contract.CodeOK},
+		{m.transaction(-2), contract.CodeSetTooLarge},
+		{m.change(types.Remove, 0), contract.CodeOK},
+		{m.transaction(-2), contract.CodeOK},
 	} {
 		if got := m.at("n1", step.request).Code; got != step.want {
 			t.Errorf("step %d ends with %v, want %v", i, got, step.want)

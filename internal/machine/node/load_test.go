@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -232,7 +233,7 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 		if late != (len(out.Writes) == 0) || late != (len(out.Replies) == 1) {
 			t.Fatalf("request %d: %d writes, answers %+v", i, len(out.Writes), out.Replies)
 		}
-		if late && (out.Replies[0].Result.Code != core.CodeOverloaded || out.Replies[0].Result.Outcome != core.NotWritten) {
+		if late && (out.Replies[0].Result.Code != contract.CodeOverloaded || out.Replies[0].Result.Outcome != core.NotWritten) {
 			t.Errorf("request %d: %+v", i, out.Replies[0].Result)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -50,7 +51,7 @@ func TestReplyToAnEarlierStart(t *testing.T) {
 	if out := deliver(late); len(out.Replies) > 0 {
 		t.Errorf("an acknowledgement for an earlier start counts as a vote: %+v", out.Replies)
 	}
-	if out := deliver(due); len(out.Replies) != 1 || out.Replies[0].Result.Code != core.CodeOK {
+	if out := deliver(due); len(out.Replies) != 1 || out.Replies[0].Result.Code != contract.CodeOK {
 		t.Errorf("after the acknowledgement the client gets %+v; want one ok", out.Replies)
 	}
 }
@@ -121,7 +122,7 @@ func TestInspectWaitsUntilDurable(t *testing.T) {
 		}
 		return b.out.Replies, b.out.RepliesHeld
 	}
-	if now, _ := inspect(); len(now) != 1 || now[0].Result.Code != core.CodeNotFound {
+	if now, _ := inspect(); len(now) != 1 || now[0].Result.Code != contract.CodeNotFound {
 		t.Errorf("a missing key is answered with %+v", now)
 	}
 	b.Submit(b.now, &core.Request{Req: 5, Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)

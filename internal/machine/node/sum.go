@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -19,11 +20,11 @@ const (
 // for the next batch, because the data may not be durable yet.
 func (s *Shard) sum(r *core.Request, out *core.Out) {
 	answer := new(core.RangeSum)
-	reply := core.Reply{Request: r, Result: core.Result{Code: core.CodeOK}, Sum: answer}
+	reply := core.Reply{Request: r, Result: core.Result{Code: contract.CodeOK}, Sum: answer}
 	l := s.view.ReadLayout()
 	switch {
 	case l == nil:
-		reply.Result.Code, reply.Sum = core.CodeNotReady, nil
+		reply.Result.Code, reply.Sum = contract.CodeNotReady, nil
 	case s.sumOfTree(l, r.Range, answer):
 	default:
 		s.sumOfKeys(r.Range, answer, out)

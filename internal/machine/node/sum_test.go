@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -91,7 +92,7 @@ func TestSumWithoutALayout(t *testing.T) {
 	s := node.NewShard(controlOptions("a:1"), 0, coretest.NewStore())
 	var out core.Out
 	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpSum, Range: &core.Range{}, Deadline: time.Second}, &out)
-	if len(out.RepliesHeld) != 1 || out.RepliesHeld[0].Result.Code != core.CodeNotReady {
+	if len(out.RepliesHeld) != 1 || out.RepliesHeld[0].Result.Code != contract.CodeNotReady {
 		t.Errorf("answered with %+v; want CodeNotReady", out.RepliesHeld)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -89,9 +90,9 @@ func (s *Shard) notifyOf(now core.Now, topic ring.Position, out *core.Out) {
 
 // lease asks the owners of a key for notices. The answer does not wait for them, because a read follows on the same connections.
 func (s *Shard) lease(now core.Now, r *core.Request, out *core.Out) {
-	code := core.CodeNotReady
+	code := contract.CodeNotReady
 	if l := s.view.ReadLayout(); l != nil {
-		code = core.CodeOK
+		code = contract.CodeOK
 		topic := r.Key.Position()
 		for _, n := range l.Owners(l.At(topic)) {
 			s.tell(now, n, topic, &core.Lease{Topic: topic}, out)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -46,7 +47,7 @@ func (w *writer) write(d time.Duration) {
 		r := m.replica.Write(core.LocalWrite{
 			Key: newKey(w.key), Overwrite: true, Write: version.Write{ID: version.WriteID{1, byte(w.n >> 8), byte(w.n)}, Data: []byte("new")},
 		}, &m.out)
-		if r.Code != core.CodeOK {
+		if r.Code != contract.CodeOK {
 			w.t.Fatalf("write %d at %s: %v", w.n, m.id, r.Code)
 		}
 		w.collect(m)

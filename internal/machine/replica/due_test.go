@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -73,12 +74,12 @@ func expiredSiblings(t *testing.T) string {
 		}, &h.out)
 	}
 	for range id.MaxSiblings {
-		if r := put(1, 2); r.Code != core.CodeOK {
+		if r := put(1, 2); r.Code != contract.CodeOK {
 			t.Fatal(r.Code)
 		}
 	}
 	r := put(3, 0)
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		return fmt.Sprintf("no value is left, but the next put is refused: %v", r.Code)
 	}
 	if len(r.Set.Versions) != 1 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -510,16 +511,16 @@ func (r *Replica) reduceHint(key core.Key, before record, n id.Node, change func
 func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 	before, batch, ok := r.getHint(w.Key, out)
 	if !ok {
-		return core.LocalResult{Code: core.CodeStopped}
+		return core.LocalResult{Code: contract.CodeStopped}
 	}
 	if after, minted, ok := r.findEarlier(before, &w); ok {
 		return r.repeatHintWrite(w, before, after, minted, batch, out)
 	}
 	after, result := r.applyWrite(before, w)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return result
 	}
-	if code := checkLimits(before.set, after.set, &w); code != core.CodeOK {
+	if code := checkLimits(before.set, after.set, &w); code != contract.CodeOK {
 		return core.LocalResult{Code: code}
 	}
 	after.owners = addHints(after.owners, &w)
@@ -533,11 +534,11 @@ func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 }
 
 // hintRefusalCode returns the result of a write whose hint was refused.
-func hintRefusalCode(why core.Refusal) core.Code {
+func hintRefusalCode(why core.Refusal) contract.Code {
 	if why == core.RefusedStorageFull {
-		return core.CodeStorageFull
+		return contract.CodeStorageFull
 	}
-	return core.CodeOverloaded
+	return contract.CodeOverloaded
 }
 
 // repeatHintWrite handles a write that was executed before. The request may

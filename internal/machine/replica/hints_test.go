@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -271,7 +272,7 @@ func TestHintsAreLimitedInBytesAndNeverEvicted(t *testing.T) {
 	if n := len(h.allHints()); n != stored || h.Hints().Bytes > 400 {
 		t.Errorf("%d hints, want %d; %d bytes", n, stored, h.Hints().Bytes)
 	}
-	if res := h.fallbackPut("other", "0123456789012345678901234567890123456789", "a", "b"); res.Code != core.CodeOverloaded {
+	if res := h.fallbackPut("other", "0123456789012345678901234567890123456789", "a", "b"); res.Code != contract.CodeOverloaded {
 		t.Errorf("a write at the hint limit: %v", res.Code)
 	}
 	h.put("other", "own", version.Clock{})
@@ -309,7 +310,7 @@ func TestHintTotalsAfterRestart(t *testing.T) {
 func TestFallbackMintsVersions(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	first := h.fallbackPut("k", "1", "b", "a", "c")
-	if first.Code != core.CodeOK || first.Batch == 0 || len(first.Set.Versions) != 1 {
+	if first.Code != contract.CodeOK || first.Batch == 0 || len(first.Set.Versions) != 1 {
 		t.Fatalf("%+v", first)
 	}
 	again := h.Write(core.LocalWrite{Key: newKey("k"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{1}, Data: []byte("1")}}, &h.out)
@@ -515,7 +516,7 @@ func TestRepeatedFallbackWriteAddsOwners(t *testing.T) {
 	h.commit()
 	w.For = []id.Node{"a", "b"}
 	again := h.Write(w, &h.out)
-	if again.Code != core.CodeOK || again.Batch == 0 || len(again.Set.Versions) != 1 {
+	if again.Code != contract.CodeOK || again.Batch == 0 || len(again.Set.Versions) != 1 {
 		t.Errorf("%+v", again)
 	}
 	h.commit()
@@ -523,7 +524,7 @@ func TestRepeatedFallbackWriteAddsOwners(t *testing.T) {
 	if set, _ := h.ReadHint(newKey("k"), &h.out); !set.Equal(again.Set) {
 		t.Error("the hint was removed with its first owner")
 	}
-	if third := h.Write(w, &h.out); third.Code != core.CodeOK {
+	if third := h.Write(w, &h.out); third.Code != contract.CodeOK {
 		t.Errorf("%+v", third)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -38,7 +39,7 @@ func (r *Replica) writeLarge(w core.LocalWrite, out *core.Out) (result core.Loca
 	after, result := r.applyWrite(before, w)
 	evicts := r.eviction.evictions != evictions // the excerpt has only a part of the evicted life
 	r.eviction.evictions = evictions
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return result, true
 	}
 	if evicts || k.index.NeedsWhole(before.set, after.set, version.Actor{Node: r.config.Self, Epoch: after.epoch}, w.Wall) {
@@ -58,7 +59,7 @@ func (r *Replica) writeLarge(w core.LocalWrite, out *core.Out) (result core.Loca
 	}
 	k.sent = set.Clock()
 	return core.LocalResult{
-		Code: core.CodeOK, Number: result.Number, Found: result.Found, Context: result.Context, Batch: batch,
+		Code: contract.CodeOK, Number: result.Number, Found: result.Found, Context: result.Context, Batch: batch,
 		Summary: set.Summary(k.history.TakeUnsent()), Whole: whole,
 	}, true
 }
@@ -87,7 +88,7 @@ func (r *Replica) checkExcerpt(k *largeKey, before, after record, w core.LocalWr
 		return version.Siblings{Versions: c.Added}
 	}
 	isSame := result.Number == number && slices.Equal(got.Removed, want.Removed) && added(got).Equal(added(want))
-	isTooMuchWork := result.Code == core.CodeRefused
+	isTooMuchWork := result.Code == contract.CodeRefused
 	invariant.Check(isTooMuchWork || isSame, "a write changes an excerpt as it changes the whole key")
 }
 

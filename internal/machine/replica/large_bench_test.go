@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -200,7 +201,7 @@ func largeReplica(b *testing.B, self id.Node, stored record, cold bool) *Replica
 
 func mustWrite(b *testing.B, r *Replica, w core.LocalWrite, out *core.Out) core.LocalResult {
 	result := r.Write(w, out)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		b.Fatal(result.Code)
 	}
 	return result

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -60,7 +61,7 @@ func (o *owner) try(w core.LocalWrite) core.LocalResult {
 func (o *owner) do(w core.LocalWrite) version.Siblings {
 	o.t.Helper()
 	res := o.try(w)
-	if res.Code != core.CodeOK {
+	if res.Code != contract.CodeOK {
 		o.t.Fatal(res.Code)
 	}
 	o.commit()
@@ -372,7 +373,7 @@ func TestOverwriteBesideExpiries(t *testing.T) {
 	a.expire(100)
 	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
 	first := a.Write(w, &a.out)
-	if again := a.Write(w, &a.out); first.Code != core.CodeOK || !again.Context.Equal(first.Context) {
+	if again := a.Write(w, &a.out); first.Code != contract.CodeOK || !again.Context.Equal(first.Context) {
 		t.Errorf("%v with the context %v, and %v when it is repeated", first.Code, first.Context, again.Context)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -51,7 +52,7 @@ func (o mapOwners) delete(node int) {
 	h.ids++
 	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}, Tombstone: true}}
 	r := h.Write(w, &h.out)
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		h.t.Fatal(r.Code)
 	}
 	o.send(r.Set)
@@ -63,7 +64,7 @@ func TestLimitCountsVisibleFields(t *testing.T) {
 	o := newMapOwners(t)
 	refused := func() {
 		t.Helper()
-		if r := o[0].change(types.Map, addTo("one more", 1)); r.Code != core.CodeSetTooLarge {
+		if r := o[0].change(types.Map, addTo("one more", 1)); r.Code != contract.CodeSetTooLarge {
 			t.Errorf("%s above the limit of fields", r.Code)
 		}
 	}
@@ -103,7 +104,7 @@ func TestLargeWritesCopyLittle(t *testing.T) {
 	for _, name := range []string{"a restore", "a repeated restore"} {
 		check(name, func() {
 			w := core.LocalWrite{Key: newKey("k"), Write: writes[0], More: writes[1:]}
-			if r := h.Write(w, &h.out); r.Code != core.CodeOK || len(r.Set.Versions) != len(writes) {
+			if r := h.Write(w, &h.out); r.Code != contract.CodeOK || len(r.Set.Versions) != len(writes) {
 				t.Errorf("%s: %s, %d versions", name, r.Code, len(r.Set.Versions))
 			}
 		})
@@ -120,7 +121,7 @@ func TestMapOverTheLimit(t *testing.T) {
 		Key: newKey("k"), Overwrite: true, Known: o[2].read(), Wall: 1, Write: version.Write{ID: version.WriteID{255}},
 		Update: &types.Update{Type: types.Map, Changes: []types.Change{addTo("one more", 1)}},
 	}
-	if r := o[0].Write(w, &o[0].out); r.Code != core.CodeOK || r.Number != 2 {
+	if r := o[0].Write(w, &o[0].out); r.Code != contract.CodeOK || r.Number != 2 {
 		t.Errorf("%s, and the field is %d; want 2", r.Code, r.Number)
 	}
 }

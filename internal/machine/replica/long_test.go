@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -21,14 +22,14 @@ func TestLongClocks(t *testing.T) {
 		for _, c := range []struct {
 			name string
 			w    core.LocalWrite
-			want core.Code
+			want contract.Code
 		}{
-			{"a put with the whole context", core.LocalWrite{Context: old.Clock}, core.CodeOK},
-			{"an overwrite", core.LocalWrite{Overwrite: true}, core.CodeOK},
-			{"a delete", core.LocalWrite{Context: old.Clock, Write: version.Write{Tombstone: true}}, core.CodeOK},
-			{"a delete without a context", core.LocalWrite{Write: version.Write{Tombstone: true}}, core.CodeOK},
-			{"a put without a context", core.LocalWrite{}, core.CodeClockTooLong},
-			{"a write that another owner can coordinate", core.LocalWrite{Overwrite: true, RefuseLongClock: true}, core.CodeClockTooLong},
+			{"a put with the whole context", core.LocalWrite{Context: old.Clock}, contract.CodeOK},
+			{"an overwrite", core.LocalWrite{Overwrite: true}, contract.CodeOK},
+			{"a delete", core.LocalWrite{Context: old.Clock, Write: version.Write{Tombstone: true}}, contract.CodeOK},
+			{"a delete without a context", core.LocalWrite{Write: version.Write{Tombstone: true}}, contract.CodeOK},
+			{"a put without a context", core.LocalWrite{}, contract.CodeClockTooLong},
+			{"a write that another owner can coordinate", core.LocalWrite{Overwrite: true, RefuseLongClock: true}, contract.CodeClockTooLong},
 		} {
 			if hintFor != nil && c.w.RefuseLongClock {
 				continue // fallbacks do not ask other owners

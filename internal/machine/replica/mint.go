@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -13,9 +14,9 @@ import (
 
 // MintNew returns the set of a key that has nothing but a write. It neither reads nor stores the key. That is safe, because
 // the actor of these versions mints no others.
-func (r *Replica) MintNew(w core.LocalWrite) (version.Siblings, core.Code) {
+func (r *Replica) MintNew(w core.LocalWrite) (version.Siblings, contract.Code) {
 	rec, result := r.applyWrite(record{}, w)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return version.Siblings{}, result.Code
 	}
 	_, rec = rec.encode() // once for all messages
@@ -40,7 +41,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		var err error
 		if known, err = version.Merge(known, w.Known); err != nil {
 			r.Conflict()
-			return rec, core.LocalResult{Code: core.CodeStopped}
+			return rec, core.LocalResult{Code: contract.CodeStopped}
 		}
 	}
 	if w.Update != nil {
@@ -81,7 +82,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if invariant.Checking() {
 		checkMinted(&w, set, dot, seen)
 	}
-	return rec, core.LocalResult{Code: core.CodeOK, Context: seen, Previous: known}
+	return rec, core.LocalResult{Code: contract.CodeOK, Context: seen, Previous: known}
 }
 
 // epochFor returns the epoch in which this node mints the next version of a record.
@@ -110,7 +111,7 @@ func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen
 
 // applyUpdate is applyWrite for a change of a counter, set or map.
 func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	distrustsClock := w.ClockCode > core.CodeOK
+	distrustsClock := w.ClockCode > contract.CodeOK
 	if distrustsClock && expiry.DependsOnTime(known) && !w.Tie.AgreesOn(known) {
 		// A clock that is ahead would take a live key for expired, and begin it again without its content. A clock that
 		// is behind would add to a key that has expired.
@@ -122,11 +123,11 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	result, code := w.Update.Apply(known, types.Stamp{
 		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Unsure: !w.ReplaceExpired,
 	})
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
 	if result.Grows && types.FieldsOverLimit(result.Set, w.Wall) > 0 {
-		return rec, core.LocalResult{Code: core.CodeSetTooLarge}
+		return rec, core.LocalResult{Code: contract.CodeSetTooLarge}
 	}
 	// A fallback does not trim: its actor ends with its hint, so it has few amounts of its own.
 	if before := known.Clock.Max(actor); len(w.For) == 0 && result.Set.Clock.Max(actor) > before {
@@ -136,7 +137,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	r.eviction.evictions.ByWrites += uint64(result.Evicted)
 	rec.epoch = actor.Epoch
 	rec.set = result.Set
-	return rec, core.LocalResult{Code: core.CodeOK, Number: result.Number, Context: result.Set.Clock, Previous: known}
+	return rec, core.LocalResult{Code: contract.CodeOK, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }
 
 // mintVersion adds a version to a set, and removes the versions that the context covers.
@@ -155,7 +156,7 @@ const maxExpired = 100 * id.MaxSiblings
 // checkLimits reports whether a client's write may change a key's set from before to
 // after. Merges have no limits, so a set may already exceed them. Then a write is
 // allowed if it does not make the set larger. Siblings that have expired do not count.
-func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
+func checkLimits(before, after version.Siblings, w *core.LocalWrite) contract.Code {
 	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
@@ -164,20 +165,20 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 		// that reads as deleted, and refuses the next put.
 		unexpired := expiry.CountUnexpired(after, w.Wall) - parts
 		if unexpired > id.MaxSiblings || n > maxExpired+parts {
-			return core.CodeTooManySiblings
+			return contract.CodeTooManySiblings
 		}
 	}
 	if n := after.Size(); n > id.MaxSetBytes && n > before.Size() && adds(w) {
-		return core.CodeSetTooLarge
+		return contract.CodeSetTooLarge
 	}
 	// Of the other writes only a restore has fields. applyUpdate checks those of an update.
 	if (w.Write.Kind != version.Value || len(w.More) > 0) && types.FieldsOverLimit(after, w.Wall) > types.FieldsOverLimit(before, w.Wall) {
-		return core.CodeSetTooLarge
+		return contract.CodeSetTooLarge
 	}
 	if overfillsClock(before, after, w) {
-		return core.CodeClockTooLong
+		return contract.CodeClockTooLong
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 // overfillsClock reports whether a write adds an entry to a clock that is too long for it.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -45,7 +46,7 @@ func (r *Replica) findEarlier(rec record, w *core.LocalWrite) (_ record, minted 
 func (r *Replica) repeatWrite(w *core.LocalWrite, before, after record, minted earlierVersions, batch uint64, out *core.Out) core.LocalResult {
 	if !after.set.Equal(before.set) {
 		if !r.space.reserve(w.Key, before.set, after.set) {
-			return core.LocalResult{Code: core.CodeStorageFull}
+			return core.LocalResult{Code: contract.CodeStorageFull}
 		}
 		invariant.Require(after.set.Clock.Dominates(before.set.Clock), "a repeated write never lowers the clock of a replica")
 		r.put(w.Key.Data(), before, after, out)
@@ -67,7 +68,7 @@ func findWrites(set version.Siblings, w *core.LocalWrite) version.Clock {
 // repeated returns the result of a repeated write.
 func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, batch uint64) core.LocalResult {
 	invariant.Check(!minted.left.IsEmpty() || minted.replaced != nil, "a write counts as repeated only if an earlier version of it is known")
-	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(w, set, minted), Batch: batch, Repeated: true}
+	r := core.LocalResult{Code: contract.CodeOK, Set: set, Context: repeatedContext(w, set, minted), Batch: batch, Repeated: true}
 	if w.Update != nil && !w.Update.IsTransaction() {
 		r.Number = w.Update.Repeated(set, w.Write.ID, w.Wall)
 	}

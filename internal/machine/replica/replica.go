@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -238,20 +239,20 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	dataKey := w.Key.Data()
 	rec, _, batch, ok := r.load(dataKey, out)
 	if !ok {
-		return core.LocalResult{Code: core.CodeStopped}
+		return core.LocalResult{Code: contract.CodeStopped}
 	}
 	if after, minted, ok := r.findEarlier(rec, &w); ok {
 		return r.repeatWrite(&w, rec, after, minted, batch, out)
 	}
 	if w.RefuseParts && rec.set.CountParts() > rec.set.CountExpiries() {
-		return core.LocalResult{Code: core.CodeWrongType}
+		return core.LocalResult{Code: contract.CodeWrongType}
 	}
 	if w.RefuseLongClock && rec.epoch.Start != r.config.Start && max(rec.set.Clock.Len(), w.Context.Len()) >= id.LongClockEntries {
-		return core.LocalResult{Code: core.CodeClockTooLong, Set: rec.set}
+		return core.LocalResult{Code: contract.CodeClockTooLong, Set: rec.set}
 	}
 	before := rec
 	rec, result := r.applyWrite(rec, w)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return result
 	}
 	if w.Update != nil && rec.set.Equal(before.set) { // it had no effect, which is durable when the state that it has found is
@@ -261,11 +262,11 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	invariant.Require(rec.set.Clock.Dominates(before.set.Clock), "a write never lowers the clock of a replica")
 	rec.arrival = r.arrivalFor(dataKey, before, rec.set, out)
 	value, rec := rec.encode() // before the checks, which need its length
-	if code := checkLimits(before.set, rec.set, &w); code != core.CodeOK {
+	if code := checkLimits(before.set, rec.set, &w); code != contract.CodeOK {
 		return core.LocalResult{Code: code}
 	}
 	if !r.space.reserve(w.Key, before.set, rec.set) {
-		return core.LocalResult{Code: core.CodeStorageFull}
+		return core.LocalResult{Code: contract.CodeStorageFull}
 	}
 	r.putEncoded(dataKey, before, rec, value, out)
 	result.Set, result.Batch = rec.set, r.pendingBatch()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -47,7 +48,7 @@ func (h *harness) put(key, value string, ctx version.Clock) core.LocalResult {
 	h.t.Helper()
 	h.ids++
 	res := h.Write(core.LocalWrite{Key: newKey(key), Context: ctx, Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)}}, &h.out)
-	if res.Code != core.CodeOK {
+	if res.Code != contract.CodeOK {
 		h.t.Fatalf("put %s=%s: %v", key, value, res.Code)
 	}
 	return res
@@ -292,7 +293,7 @@ func TestLimitsOfPuts(t *testing.T) {
 		h.put("k", fmt.Sprint(i), version.Clock{})
 	}
 	over := core.LocalWrite{Key: newKey("k"), Write: version.Write{ID: version.WriteID{200}, Data: []byte("one more")}}
-	if got := h.Write(over, &h.out).Code; got != core.CodeTooManySiblings {
+	if got := h.Write(over, &h.out).Code; got != contract.CodeTooManySiblings {
 		t.Errorf("put number %d: %v", id.MaxSiblings+1, got)
 	}
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
@@ -304,7 +305,7 @@ func TestLimitsOfPuts(t *testing.T) {
 		t.Errorf("a put with the whole context left %d versions", len(res.Set.Versions))
 	}
 	big := core.LocalWrite{Key: newKey("big"), Write: version.Write{ID: version.WriteID{202}, Data: bytes.Repeat([]byte{1}, id.MaxSetBytes)}}
-	if got := h.Write(big, &h.out).Code; got != core.CodeSetTooLarge {
+	if got := h.Write(big, &h.out).Code; got != contract.CodeSetTooLarge {
 		t.Errorf("a set above %d bytes: %v", id.MaxSetBytes, got)
 	}
 }
@@ -402,7 +403,7 @@ func TestBrokenStoreStopsTheNode(t *testing.T) {
 		t.Errorf("Failed = %v", h.out.Failed)
 	}
 	h.out.Reset()
-	if res := h.Write(core.LocalWrite{Key: newKey("k")}, &h.out); res.Code != core.CodeStopped || h.out.Failed == nil {
+	if res := h.Write(core.LocalWrite{Key: newKey("k")}, &h.out); res.Code != contract.CodeStopped || h.out.Failed == nil {
 		t.Errorf("Write: %v, Failed = %v", res.Code, h.out.Failed)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -16,7 +17,7 @@ func (h *harness) setMeasurement(state core.SpaceState, allowance uint64) {
 }
 
 // write writes a value or a tombstone, which may be refused.
-func (h *harness) write(value string, ctx version.Clock, tombstone bool) core.Code {
+func (h *harness) write(value string, ctx version.Clock, tombstone bool) contract.Code {
 	h.ids++
 	w := version.Write{ID: version.WriteID{h.ids}, Tombstone: tombstone}
 	if !tombstone {
@@ -35,7 +36,7 @@ func TestFullReplica(t *testing.T) {
 	if h.HasSpace() {
 		t.Error("HasSpace is true on a full node")
 	}
-	if code := h.write("w", first.Context, false); code != core.CodeStorageFull {
+	if code := h.write("w", first.Context, false); code != contract.CodeStorageFull {
 		t.Errorf("a smaller value: %v", code)
 	}
 	if _, why := h.Apply(newKey("k"), first.Set, &h.out); why != 0 {
@@ -48,10 +49,10 @@ func TestFullReplica(t *testing.T) {
 	if set, _ := h.Read(newKey("k"), &h.out); !set.Equal(first.Set) || len(h.out.Writes) != 0 {
 		t.Fatalf("after the refusals the key has %v, and there are %d writes", set, len(h.out.Writes))
 	}
-	if code := h.write("", version.Clock{}, true); code != core.CodeStorageFull {
+	if code := h.write("", version.Clock{}, true); code != contract.CodeStorageFull {
 		t.Errorf("a tombstone that replaces nothing: %v", code)
 	}
-	if code := h.write("", first.Context, true); code != core.CodeOK {
+	if code := h.write("", first.Context, true); code != contract.CodeOK {
 		t.Errorf("a delete: %v", code)
 	}
 	h.commit()
@@ -63,7 +64,7 @@ func TestFullReplica(t *testing.T) {
 		t.Errorf("%d refusals, want 3", got)
 	}
 	h.setMeasurement(core.SpacePlenty, 1<<20)
-	if code := h.write("w", version.Clock{}, false); code != core.CodeOK {
+	if code := h.write("w", version.Clock{}, false); code != contract.CodeOK {
 		t.Errorf("with enough space again: %v", code)
 	}
 }
@@ -89,7 +90,7 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 		t.Errorf("HasHintSpace returns %v; %d hints were refused because of the hint limit", h.HasHintSpace(1), h.Hints().Refused)
 	}
 	res := h.Write(core.LocalWrite{Key: newKey("l"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{9}, Data: []byte("v")}}, &h.out)
-	if res.Code != core.CodeStorageFull {
+	if res.Code != contract.CodeStorageFull {
 		t.Errorf("a write to a hint: %v", res.Code)
 	}
 	h.Mark(core.Now{Wall: 5}, newKey("m"), []id.Node{"b"}, &h.out)
@@ -105,11 +106,11 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 func TestDeleteOfSmallValueNeedsSpace(t *testing.T) {
 	for name, test := range map[string]struct {
 		space core.Space
-		want  core.Code
+		want  contract.Code
 	}{
-		"reserve":    {core.Space{Allowance: 1000}, core.CodeOK},
-		"no reserve": {core.Space{}, core.CodeStorageFull},
-		"headroom":   {core.Space{KeepsHeadroom: true}, core.CodeOK},
+		"reserve":    {core.Space{Allowance: 1000}, contract.CodeOK},
+		"no reserve": {core.Space{}, contract.CodeStorageFull},
+		"headroom":   {core.Space{KeepsHeadroom: true}, contract.CodeOK},
 	} {
 		h := newHarness(t)
 		first := h.put("k", "v", version.Clock{})
@@ -165,7 +166,7 @@ func TestAllowance(t *testing.T) {
 	h.setMeasurement(core.SpaceLow, allowance)
 	stored := 0
 	ctx := version.Clock{}
-	for h.write(strings.Repeat("v", 1000), ctx, false) == core.CodeOK {
+	for h.write(strings.Repeat("v", 1000), ctx, false) == contract.CodeOK {
 		stored++
 		set, _ := h.Read(newKey("k"), &h.out)
 		ctx = set.Clock
@@ -174,19 +175,19 @@ func TestAllowance(t *testing.T) {
 		t.Errorf("%d values of 1000 bytes fit into an allowance of %d", stored, allowance)
 	}
 	h.SetSpace(&core.Space{State: core.SpaceLow, Allowance: 2 * allowance, Measurement: h.space.Measurement})
-	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != core.CodeStorageFull {
+	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != contract.CodeStorageFull {
 		t.Errorf("a repeated measurement allows more data: %v", code)
 	}
 	h.setMeasurement(core.SpaceLow, allowance) // it may not include the latest data
-	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != core.CodeStorageFull {
+	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != contract.CodeStorageFull {
 		t.Errorf("data stored just before the measurement is not counted: %v", code)
 	}
 	h.setMeasurement(core.SpaceLow, allowance)
-	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != core.CodeOK {
+	if code := h.write(strings.Repeat("v", 1000), ctx, false); code != contract.CodeOK {
 		t.Errorf("with a new allowance: %v", code)
 	}
 	h.SetSpace(nil)
-	if code := h.write(string(bytes.Repeat([]byte("v"), 1<<20)), ctx, false); code != core.CodeOK {
+	if code := h.write(string(bytes.Repeat([]byte("v"), 1<<20)), ctx, false); code != contract.CodeOK {
 		t.Errorf("without measurements: %v", code)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -24,7 +25,7 @@ func (h *harness) countField(n int64) version.Siblings {
 	w := changeOf(types.Map, types.Add, "f")
 	w.Update.Changes[0].Number = n
 	res := h.Write(w, &h.out)
-	if res.Code != core.CodeOK {
+	if res.Code != contract.CodeOK {
 		h.t.Fatal(res.Code)
 	}
 	h.commit()
@@ -109,7 +110,7 @@ func memberInEachStart(t *testing.T) string {
 	a := oldSet(t, id.MaxClockEntries, types.MaxFields)
 	for start := range uint64(3) {
 		a.restart(start + 2)
-		if code := a.Write(changeOf(types.Set, types.Put, fmt.Sprint("new", start)), &a.out).Code; code != core.CodeOK {
+		if code := a.Write(changeOf(types.Set, types.Put, fmt.Sprint("new", start)), &a.out).Code; code != contract.CodeOK {
 			return fmt.Sprintf("adding a member gets %v", code)
 		}
 		a.commit()
@@ -120,10 +121,10 @@ func memberInEachStart(t *testing.T) string {
 // A set has 1,000 unused clock entries, so A refuses to write a member again. A removes that member.
 func removalWithLongClock(t *testing.T) string {
 	a := oldSet(t, id.MaxClockEntries+2, 2)
-	if code := a.Write(changeOf(types.Set, types.Put, "0"), &a.out).Code; code != core.CodeClockTooLong {
+	if code := a.Write(changeOf(types.Set, types.Put, "0"), &a.out).Code; code != contract.CodeClockTooLong {
 		t.Fatalf("a change that leaves another unused entry gets %v", code)
 	}
-	if code := a.Write(changeOf(types.Set, types.Remove, "0"), &a.out).Code; code != core.CodeOK {
+	if code := a.Write(changeOf(types.Set, types.Remove, "0"), &a.out).Code; code != contract.CodeOK {
 		return fmt.Sprintf("removing a member gets %v", code)
 	}
 	return ""
@@ -146,7 +147,7 @@ func TestReplaceOldSet(t *testing.T) {
 	} {
 		a.restart(uint64(i + 2))
 		step.w.Key, step.w.Overwrite = newKey("k"), true
-		if code := a.Write(step.w, &a.out).Code; code != core.CodeOK {
+		if code := a.Write(step.w, &a.out).Code; code != contract.CodeOK {
 			t.Errorf("%s gets %v", step.name, code)
 		}
 		a.commit()

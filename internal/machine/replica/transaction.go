@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -36,35 +37,35 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 	if changedSinceRead {
 		// A script has chosen these steps for content that has changed or expired since. They could overwrite another
 		// client's write, or create an expired counter again without its TTL.
-		return rec, core.LocalResult{Code: core.CodeConditionFailed, Found: found}
+		return rec, core.LocalResult{Code: contract.CodeConditionFailed, Found: found}
 	}
 	t := transaction{replica: r, write: *w, actor: actor, stored: rec, set: known, typ: found.Type}
 	work := 0
 	for i := range steps {
 		work += len(t.set.Versions)
 		if work > types.MaxWork {
-			return rec, core.LocalResult{Code: core.CodeRefused}
+			return rec, core.LocalResult{Code: contract.CodeRefused}
 		}
-		if code := t.apply(&steps[i]); code != core.CodeOK {
+		if code := t.apply(&steps[i]); code != contract.CodeOK {
 			return rec, core.LocalResult{Code: code}
 		}
 	}
-	if code := t.restoreExpiry(); code != core.CodeOK {
+	if code := t.restoreExpiry(); code != contract.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
 	rec.epoch = actor.Epoch
 	rec.set = t.set
-	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found, Previous: known}
+	return rec, core.LocalResult{Code: contract.CodeOK, Context: t.set.Clock, Found: found, Previous: known}
 }
 
 // apply applies or skips a step. Any other code than CodeOK fails the whole transaction.
-func (t *transaction) apply(s *types.Step) core.Code {
+func (t *transaction) apply(s *types.Step) contract.Code {
 	if t.deletesNothing(s) || !s.Holds(t.set, t.write.Wall) {
-		return core.CodeOK
+		return contract.CodeOK
 	}
 	expires := t.expiryOf(s)
 	after, result := t.mint(s, expires)
-	if result.Code == core.CodeOK {
+	if result.Code == contract.CodeOK {
 		t.set = after.set
 		if s.Expires != 0 && s.Expires < expires {
 			t.pastExpiry = s.Expires
@@ -73,7 +74,7 @@ func (t *transaction) apply(s *types.Step) core.Code {
 			t.typ = added
 		}
 	} else if t.senderForesees(result.Code) {
-		return core.CodeOK
+		return contract.CodeOK
 	}
 	return result.Code
 }
@@ -87,8 +88,8 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 }
 
 // senderForesees reports whether the sender can tell from the snapshot that a step has failed.
-func (t *transaction) senderForesees(code core.Code) bool {
-	if code != core.CodeWrongType && code != core.CodeNotNumber {
+func (t *transaction) senderForesees(code contract.Code) bool {
+	if code != contract.CodeWrongType && code != contract.CodeNotNumber {
 		return false
 	}
 	// An earlier step may have uncovered content of another type, which the snapshot does not show. If the failed step
@@ -123,9 +124,9 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 
 // restoreExpiry writes pastExpiry after the last step, unless a later step has replaced the postponed expiry. With the postponed
 // expiry, the next write at the same instant would find the key, and could extend it.
-func (t *transaction) restoreExpiry() core.Code {
+func (t *transaction) restoreExpiry() contract.Code {
 	if at := t.write.Wall; t.pastExpiry == 0 || types.ExpiryOf(t.set, at) != at+1 {
-		return core.CodeOK
+		return contract.CodeOK
 	}
 	after, result := t.mint(&types.Step{Update: types.ExpireUpdate()}, t.pastExpiry)
 	t.set = after.set

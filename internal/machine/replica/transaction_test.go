@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -21,7 +22,7 @@ func transactionScenarios() []coretest.Scenario {
 func TestTransactionScenarios(t *testing.T) { coretest.RunScenarios(t, transactionScenarios()) }
 
 // transact executes a transaction, and says how its code differs from want.
-func (o *owner) transact(want core.Code, expected []byte, steps ...types.Step) string {
+func (o *owner) transact(want contract.Code, expected []byte, steps ...types.Step) string {
 	defer o.commit()
 	u := &types.Update{Transaction: &types.Transaction{Steps: steps, Expected: expected}}
 	if got := o.try(core.LocalWrite{Update: u}).Code; got != want {
@@ -40,7 +41,7 @@ func expiredSinceRead(t *testing.T) string {
 	a.set("5", 100)
 	read := types.SnapshotOf(a.read(), 99)
 	a.wall = 100
-	return a.transact(core.CodeConditionFailed, read.Digest(), stepFor(types.Value, types.Add, "")) + a.differs(200, "")
+	return a.transact(contract.CodeConditionFailed, read.Digest(), stepFor(types.Value, types.Add, "")) + a.differs(200, "")
 }
 
 // The TTL of SET has passed by the owner's clock when it executes the INCR of the same transaction.
@@ -48,7 +49,7 @@ func expireBetweenSteps(t *testing.T) string {
 	a, _ := twoOwners(t)
 	a.wall = 100
 	set := types.Step{Kind: types.StepPut, Value: []byte("5"), Expires: 99}
-	return a.transact(core.CodeOK, nil, set, stepFor(types.Value, types.Add, "")) + a.differs(200, "")
+	return a.transact(contract.CodeOK, nil, set, stepFor(types.Value, types.Add, "")) + a.differs(200, "")
 }
 
 // A transaction arrives after the end of its TTL, and the owner executes the next write at the same instant.
@@ -57,9 +58,9 @@ func TestLateTransactionLeavesExpiredKey(t *testing.T) {
 	for _, steps := range [][]types.Step{{add, late}, {add, late, add}, {{Kind: types.StepPut, Value: []byte("5"), Expires: 90}}} {
 		a, _ := twoOwners(t)
 		a.wall = 99 // the write advances it to 100
-		failure := a.transact(core.CodeOK, nil, steps...) + a.differs(100, "")
+		failure := a.transact(contract.CodeOK, nil, steps...) + a.differs(100, "")
 		a.wall = 99
-		failure += a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "new"), types.Step{Update: types.ExpireUpdate(), Expires: 500})
+		failure += a.transact(contract.CodeOK, nil, stepFor(types.Set, types.Put, "new"), types.Step{Update: types.ExpireUpdate(), Expires: 500})
 		if failure += a.differs(200, "new until 500"); failure != "" {
 			t.Errorf("%d steps: %s", len(steps), failure)
 		}
@@ -73,18 +74,18 @@ func skipUnforeseen(t *testing.T) string {
 	a.wall = 10
 	a.change(types.Map, types.Change{Action: types.Put, Field: []byte("old")})
 	a.exchange(b)
-	return a.transact(core.CodeWrongType, nil, stepFor(types.Map, types.Remove, "old"), stepFor(types.Map, types.Put, "new")) + a.differs(20, "old")
+	return a.transact(contract.CodeWrongType, nil, stepFor(types.Map, types.Remove, "old"), stepFor(types.Map, types.Put, "new")) + a.differs(20, "old")
 }
 
 // B has extended a set that looks expired to A. DEL removes it there, and GETDEL, which is for values, does not.
 func TestTransactionDeletesHiddenContent(t *testing.T) {
 	for condition, want := range map[types.Condition]string{0: "", types.IfNoSetOrMap: "member until 500"} {
 		a, b := twoOwners(t)
-		failure := a.transact(core.CodeOK, nil, stepFor(types.Set, types.Put, "member"), types.Step{Update: types.ExpireUpdate(), Expires: 100})
+		failure := a.transact(contract.CodeOK, nil, stepFor(types.Set, types.Put, "member"), types.Step{Update: types.ExpireUpdate(), Expires: 100})
 		a.exchange(b)
 		b.expire(500)
 		a.wall = 200
-		failure += a.transact(core.CodeOK, nil, types.Step{Kind: types.StepDelete, If: condition})
+		failure += a.transact(contract.CodeOK, nil, types.Step{Kind: types.StepDelete, If: condition})
 		a.exchange(b)
 		if failure += a.differs(300, want); failure != "" {
 			t.Error(failure)
@@ -95,7 +96,7 @@ func TestTransactionDeletesHiddenContent(t *testing.T) {
 func TestIncrementsOfTransactionsMerge(t *testing.T) {
 	a, b := twoOwners(t)
 	steps := append(slices.Repeat([]types.Step{stepFor(types.Value, types.Add, "")}, 3), types.Step{Update: types.ExpireUpdate(), Expires: 100})
-	failure := a.transact(core.CodeOK, nil, steps...) + b.transact(core.CodeOK, nil, steps...)
+	failure := a.transact(contract.CodeOK, nil, steps...) + b.transact(contract.CodeOK, nil, steps...)
 	a.exchange(b)
 	if failure += a.differs(50, "6 until 100"); failure != "" {
 		t.Error(failure)

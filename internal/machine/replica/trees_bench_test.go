@@ -7,6 +7,7 @@ import (
 	"sort"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -45,7 +46,7 @@ func newUniformStore(b *testing.B, h *treeHarness, n int) *uniformStore {
 	b.Helper()
 	key := h.keys()[0]
 	w := core.LocalWrite{Key: core.NewKey(key), Write: version.Write{Data: make([]byte, 100)}}
-	if r := h.Write(w, &h.out); r.Code != core.CodeOK {
+	if r := h.Write(w, &h.out); r.Code != contract.CodeOK {
 		b.Fatal(r.Code)
 	}
 	h.commit(true)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -273,7 +274,7 @@ func TestTreesMatchTheData(t *testing.T) {
 
 func (h *treeHarness) put(tb testing.TB, key string) {
 	tb.Helper()
-	if r := h.Write(core.LocalWrite{Key: newKey(key)}, &h.out); r.Code != core.CodeOK {
+	if r := h.Write(core.LocalWrite{Key: newKey(key)}, &h.out); r.Code != contract.CodeOK {
 		tb.Fatal(r.Code)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -38,7 +39,7 @@ func (h *harness) update(typ types.Type, changes ...types.Change) version.Siblin
 		Update: &types.Update{Type: typ, Changes: changes},
 	}
 	res := h.Write(w, &h.out)
-	if res.Code != core.CodeOK {
+	if res.Code != contract.CodeOK {
 		h.t.Fatal(res.Code)
 	}
 	return res.Set

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -25,13 +26,13 @@ func members(from, to int) (changes []types.Change) {
 // A full set refuses another member, but not a removal.
 func TestLimitOfMembers(t *testing.T) {
 	h := newHarness(t)
-	if r := h.change(types.Set, members(0, types.MaxFields)...); r.Code != core.CodeOK {
+	if r := h.change(types.Set, members(0, types.MaxFields)...); r.Code != contract.CodeOK {
 		t.Fatal(r.Code)
 	}
-	if r := h.change(types.Set, members(types.MaxFields, types.MaxFields+1)...); r.Code != core.CodeSetTooLarge {
+	if r := h.change(types.Set, members(types.MaxFields, types.MaxFields+1)...); r.Code != contract.CodeSetTooLarge {
 		t.Errorf("%s above the limit of members", r.Code)
 	}
-	if r := h.change(types.Set, types.Change{Action: types.Remove, Field: []byte("member-1")}); r.Code != core.CodeOK || r.Number != 1 {
+	if r := h.change(types.Set, types.Change{Action: types.Remove, Field: []byte("member-1")}); r.Code != contract.CodeOK || r.Number != 1 {
 		t.Errorf("%s, %d removed at the limit", r.Code, r.Number)
 	}
 }
@@ -40,7 +41,7 @@ func TestLimitOfMembers(t *testing.T) {
 func TestRepeatedUpdate(t *testing.T) {
 	h := newHarness(t)
 	for _, want := range []int64{5, 5} {
-		if r := h.change(types.Value, types.Change{Action: types.Add, Number: 5}); r.Code != core.CodeOK || r.Number != want {
+		if r := h.change(types.Value, types.Change{Action: types.Add, Number: 5}); r.Code != contract.CodeOK || r.Number != want {
 			t.Errorf("%+v, want %d", r, want)
 		}
 		h.ids--
@@ -60,7 +61,7 @@ func TestUpdateWithoutEffect(t *testing.T) {
 	first := h.change(types.Set, members(0, 1)...)
 	written := len(h.out.Writes)
 	r := h.change(types.Set, types.Change{Action: types.Remove, Field: []byte("none")})
-	if r.Code != core.CodeOK || r.Number != 0 || r.Batch != first.Batch || len(h.out.Writes) != written || !r.Set.Equal(first.Set) {
+	if r.Code != contract.CodeOK || r.Number != 0 || r.Batch != first.Batch || len(h.out.Writes) != written || !r.Set.Equal(first.Set) {
 		t.Errorf("%+v after %+v, %d writes", r, first, len(h.out.Writes)-written)
 	}
 }
@@ -77,7 +78,7 @@ func TestWithoutEffectByOthers(t *testing.T) {
 		Key: newKey("k"), Overwrite: true, Known: other.read(), Wall: 3,
 		Write: version.Write{ID: version.WriteID{3}}, Update: &types.Update{Type: types.Set, Changes: []types.Change{removal}},
 	}
-	if r := h.Write(w, &h.out); r.Code != core.CodeOK || r.Number != 0 || !r.Set.Equal(other.read()) {
+	if r := h.Write(w, &h.out); r.Code != contract.CodeOK || r.Number != 0 || !r.Set.Equal(other.read()) {
 		t.Errorf("%s, %d removed, %d bytes to send, want %d", r.Code, r.Number, r.Set.Size(), other.read().Size())
 	}
 }

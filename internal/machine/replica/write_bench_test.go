@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -51,7 +52,7 @@ func benchmarkWrite(b *testing.B, size int) {
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		w := core.LocalWrite{Key: core.NewKey(names[n%keys]), Overwrite: true, Write: version.Write{Data: value}}
-		if res := r.Write(w, &out); res.Code != core.CodeOK {
+		if res := r.Write(w, &out); res.Code != contract.CodeOK {
 			b.Fatal(res.Code)
 		}
 		if n%perBatch == 0 {

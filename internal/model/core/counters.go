@@ -1,6 +1,9 @@
 package core
 
-import "github.com/dynamo-kv/dynamo/internal/model/histogram"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+)
 
 // Counters are the counts of one machine since the start of the process, for metrics. The
 // machine that owns them increments plain fields, so counting needs no lock, lookup or
@@ -8,7 +11,7 @@ import "github.com/dynamo-kv/dynamo/internal/model/histogram"
 type Counters struct {
 	// Requests counts answered client requests by Op and Code, except those that a full queue
 	// refused.
-	Requests [Ops][Codes]uint64
+	Requests [Ops][contract.Codes]uint64
 	// Quorums counts the quorums that this node has run as a coordinator. Fallbacks counts the
 	// votes of fallbacks in the quorums that were met.
 	Quorums   [QuorumKinds][QuorumResults]uint64

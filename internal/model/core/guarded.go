@@ -173,7 +173,7 @@ func (w *GuardedWrite) Holds(v *GuardedValue) bool {
 
 // Guarded has the arguments of a request for guarded keys. The options of the request do not apply.
 //
-// An OpGuardedGet ends with CodeOK or CodeNotFound, and an OpGuardedWrite with CodeOK or CodeConditionFailed. Then
+// An OpGuardedGet ends with contract.CodeOK or contract.CodeNotFound, and an OpGuardedWrite with contract.CodeOK or contract.CodeConditionFailed. Then
 // Result.Guarded is set. After a successful write it has only the version of this write, also for a delete, and the Time.
 // After a failed condition it has what the key had then or a moment later.
 type Guarded struct {

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -43,7 +44,7 @@ type (
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
-		Code  Code
+		Code  contract.Code
 		Value GuardedValue
 		// Again says that the request waits for the turn of a write, or for a transaction. The sender should repeat it here.
 		Again bool

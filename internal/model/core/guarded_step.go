@@ -48,9 +48,9 @@ const TimePerLoss = 20 * time.Millisecond
 // StepKind says what a GuardedStep does. Its numbers are sent between nodes.
 type StepKind uint8
 
-// The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After CodeConditionFailed,
+// The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After contract.CodeConditionFailed,
 // their result has at most the stamp. A ReadStep without losses gets that code if other attempts compete for the key.
-// A ReadStep or WaitStep gets CodeSetTooLarge instead of a value above MaxTransactionBytes.
+// A ReadStep or WaitStep gets contract.CodeSetTooLarge instead of a value above MaxTransactionBytes.
 const (
 	ReadStep        StepKind = iota // reads the key with its stamp
 	HoldStep                        // keeps all other requests from the key

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -33,17 +34,17 @@ type LocalWrite struct {
 	// count against limits. ReplaceExpired says that the clock is right, so that the write may replace them.
 	Wall           int64
 	ReplaceExpired bool
-	// ClockCode is the result of an Update of a key that has an expiry, if Wall may be wrong. Otherwise it is CodeOK or 0.
-	ClockCode Code
+	// ClockCode is the result of an Update of a key that has an expiry, if Wall may be wrong. Otherwise it is contract.CodeOK or 0.
+	ClockCode contract.Code
 	// Tie allows the Update in spite of ClockCode, if both of its times agree on what has expired.
 	Tie Tie
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node
 	// RefuseLongClock refuses a write that would add an entry to a long clock. The result
-	// then has CodeClockTooLong and the stored set.
+	// then has contract.CodeClockTooLong and the stored set.
 	RefuseLongClock bool
-	// RefuseParts refuses the write with CodeWrongType if the key is a counter, set or map.
+	// RefuseParts refuses the write with contract.CodeWrongType if the key is a counter, set or map.
 	RefuseParts bool
 	// Earlier says what is known of earlier executions of the write.
 	Earlier Earlier
@@ -81,10 +82,10 @@ type LazySet struct {
 
 // LocalResult is the result of a LocalWrite.
 type LocalResult struct {
-	// Code is CodeOK if the version was written. Otherwise it is CodeTooManySiblings,
-	// CodeSetTooLarge, CodeClockTooLong, CodeStorageFull, CodeStopped, or CodeOverloaded if
+	// Code is contract.CodeOK if the version was written. Otherwise it is contract.CodeTooManySiblings,
+	// contract.CodeSetTooLarge, contract.CodeClockTooLong, contract.CodeStorageFull, contract.CodeStopped, or contract.CodeOverloaded if
 	// the hints are full.
-	Code Code
+	Code contract.Code
 	// Set is the replica's sibling set after the write.
 	Set version.Siblings
 	// Summary and Whole take the place of Set and Previous if they are not nil.

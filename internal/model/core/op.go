@@ -31,7 +31,7 @@ const (
 	// and a List instead of a key, and the result has a Page.
 	OpList
 	// OpUpdate changes a counter, a set or a map. The request has an Update, and the result has a Number. A
-	// transaction has Found instead, and ends with CodeRefused if it exceeds types.MaxWork.
+	// transaction has Found instead, and ends with contract.CodeRefused if it exceeds types.MaxWork.
 	OpUpdate
 	// OpGuardedGet reads a guarded key, OpGuardedWrite puts or deletes one if a condition holds, and OpGuardedList reads
 	// those in a part of a partition. The request has a Guarded.

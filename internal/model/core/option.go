@@ -64,19 +64,19 @@ type Options struct {
 	// Latest has a get return only the newest sibling. The context still covers all of them.
 	Latest bool
 	// OnlyExpiry says that the request reads or sets the expiry of a key of any type. An OpGuardedWrite then keeps the
-	// value, has no condition, and ends with CodeNotFound if the key does not exist.
+	// value, has no condition, and ends with contract.CodeNotFound if the key does not exist.
 	OnlyExpiry bool
 	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set. An OpUpdate
 	// returns the key as it was before the change.
 	Previous bool
-	// IfExists has a write that reads a quorum end with CodeNotFound if it finds nothing but tombstones, and W owners
+	// IfExists has a write that reads a quorum end with contract.CodeNotFound if it finds nothing but tombstones, and W owners
 	// store these.
 	IfExists bool
 	// ForWrite says that a write may end with what this get, list or range finds. The result then says what W owners are not known
 	// to store, and the caller sends a Confirmation for each such key that it does not write. Only the coordinator uses it.
 	ForWrite bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
-	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.
+	// a counter reads as a value, and sets and maps have contract.CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool
 	// ByClock says that a write depends on the clock of the node that has got the request: it is a delete because a time
 	// has passed, or it follows this get. Then the node refuses it, or a get of a key with an expiry, if its clock is wrong.

@@ -157,7 +157,7 @@ type RangeSum struct {
 
 // Result is the result of a request.
 type Result struct {
-	Code    Code
+	Code    contract.Code
 	Outcome Outcome // of a write
 	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
 	Contended bool
@@ -188,7 +188,7 @@ type Result struct {
 	Number int64
 	// WindowLeft is the time until the counter of an OpHit expires. Machines do not set it.
 	WindowLeft time.Duration
-	// Found is what a transaction has found before its first step, with CodeOK or CodeConditionFailed. It is nil if the key was
+	// Found is what a transaction has found before its first step, with contract.CodeOK or contract.CodeConditionFailed. It is nil if the key was
 	// reserved for another transaction, and can be nil if the owner has answered a copy of the request.
 	Found *types.Snapshot
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
@@ -225,40 +225,6 @@ func bytesOfItems(items []Item) (n int) {
 	return n
 }
 
-// Code says how a request ended. Package contract describes the codes.
-type Code = contract.Code
-
-// The codes of package contract.
-const (
-	CodeOK              = contract.CodeOK
-	CodeNotFound        = contract.CodeNotFound
-	CodeQuorum          = contract.CodeQuorum
-	CodeTimeout         = contract.CodeTimeout
-	CodeOverloaded      = contract.CodeOverloaded
-	CodeTooManySiblings = contract.CodeTooManySiblings
-	CodeSetTooLarge     = contract.CodeSetTooLarge
-	CodeClockTooLong    = contract.CodeClockTooLong
-	CodeNotReady        = contract.CodeNotReady
-	CodeStopped         = contract.CodeStopped
-	CodeRefused         = contract.CodeRefused
-	CodeStorageFull     = contract.CodeStorageFull
-	CodeWrongClock      = contract.CodeWrongClock
-	CodeUnsupported     = contract.CodeUnsupported
-	CodeStale           = contract.CodeStale
-	CodeWrongType       = contract.CodeWrongType
-	CodeNotNumber       = contract.CodeNotNumber
-	CodeConditionFailed = contract.CodeConditionFailed
-	CodeNoMajority      = contract.CodeNoMajority
-	Codes               = contract.Codes
-
-	CodeInvalidRequest = contract.CodeInvalidRequest
-	CodeInvalidContext = contract.CodeInvalidContext
-	CodeTooLarge       = contract.CodeTooLarge
-
-	CodeUnauthenticated = contract.CodeUnauthenticated
-	CodeForbidden       = contract.CodeForbidden
-)
-
 // Outcome says whether a write is stored.
 type Outcome uint8
 
@@ -284,4 +250,4 @@ func (o Outcome) String() string {
 }
 
 // NotExecuted returns the result of a request that has had no effect.
-func NotExecuted(code Code) Result { return Result{Code: code, Outcome: NotWritten} }
+func NotExecuted(code contract.Code) Result { return Result{Code: code, Outcome: NotWritten} }

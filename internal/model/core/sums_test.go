@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -167,7 +168,7 @@ func TestNamesAreUnique(t *testing.T) {
 		all = append(all, names)
 	}
 	named(1, core.Ops, func(i int) fmt.Stringer { return core.Op(i) })
-	named(1, core.Codes, func(i int) fmt.Stringer { return core.Code(i) })
+	named(1, contract.Codes, func(i int) fmt.Stringer { return contract.Code(i) })
 	named(0, core.QuorumKinds, func(i int) fmt.Stringer { return core.QuorumKind(i) })
 	named(0, core.QuorumResults, func(i int) fmt.Stringer { return core.QuorumResult(i) })
 	named(0, core.Limits, func(i int) fmt.Stringer { return core.LimitName(i) })

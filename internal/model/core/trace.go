@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -61,6 +62,6 @@ type Span struct {
 
 // SpanResult is the part of a Result that spans have.
 type SpanResult struct {
-	Code                              Code
+	Code                              contract.Code
 	Acknowledged, Required, Fallbacks int
 }

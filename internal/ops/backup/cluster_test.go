@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -120,15 +121,15 @@ func (c *cluster) count(op core.Op) int {
 	return c.asked[op]
 }
 
-func (c *cluster) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return core.CodeOK
+func (c *cluster) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return contract.CodeOK
 }
 
 func (c *cluster) Status() core.ClusterStatus { return c.status }
 
 func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
 	if c.fails() {
-		return core.Result{Code: core.CodeQuorum, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -138,15 +139,15 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 	case core.OpGet:
 		set = expiry.ReadAt(set, time.Now().UnixNano())
 		if len(set.Live()) == 0 {
-			return core.Result{Code: core.CodeNotFound, Set: set, Context: set.Clock}
+			return core.Result{Code: contract.CodeNotFound, Set: set, Context: set.Clock}
 		}
-		return core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
+		return core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}
 	case core.OpRestore:
 		return c.restoreKey(q)
 	case core.OpRestoreSlice:
 		return c.restoreSlice(q)
 	case core.OpList:
-		result := core.Result{Code: core.CodeOK, Page: c.list(q)}
+		result := core.Result{Code: contract.CodeOK, Page: c.list(q)}
 		if c.partial > 0 && c.asked[q.Op] >= c.partial {
 			result.Fallbacks, result.Unfilled = 1, 1
 		}
@@ -155,7 +156,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		return c.doGuarded(q)
 	default:
 		c.t.Errorf("unexpected %v", q.Op)
-		return core.Result{Code: core.CodeRefused}
+		return core.Result{Code: contract.CodeRefused}
 	}
 }
 
@@ -175,9 +176,9 @@ func (c *cluster) mint(key core.Key, context version.Clock, writes []version.Wri
 func writeResult(lost *int) core.Result {
 	if *lost > 0 {
 		*lost--
-		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	}
-	return core.Result{Code: core.CodeOK, Outcome: core.Written}
+	return core.Result{Code: contract.CodeOK, Outcome: core.Written}
 }
 
 func (c *cluster) restoreKey(q *core.Request) core.Result {
@@ -190,7 +191,7 @@ func (c *cluster) restoreKey(q *core.Request) core.Result {
 
 func (c *cluster) restoreSlice(q *core.Request) core.Result {
 	if !c.slices {
-		return core.NotExecuted(core.CodeUnsupported)
+		return core.NotExecuted(contract.CodeUnsupported)
 	}
 	l, sent := c.status.Layouts.Reading(), new(core.Page)
 	for i, k := range q.Slice {

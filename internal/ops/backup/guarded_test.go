@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -27,18 +28,18 @@ import (
 func (c *cluster) doGuarded(q *core.Request) core.Result {
 	if q.Op == core.OpGuardedList && c.noMajority > 0 {
 		c.noMajority--
-		return core.Result{Code: core.CodeNoMajority}
+		return core.Result{Code: contract.CodeNoMajority}
 	}
 	if q.Op == core.OpGuardedList {
-		return core.Result{Code: core.CodeOK, GuardedPage: c.listGuarded(q)}
+		return core.Result{Code: contract.CodeOK, GuardedPage: c.listGuarded(q)}
 	}
 	key, w := string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), q.Guarded.Write
 	v := c.guarded[key]
 	switch {
 	case q.Op == core.OpGuardedGet && v.Exists():
-		return core.Result{Code: core.CodeOK, Guarded: &v}
+		return core.Result{Code: contract.CodeOK, Guarded: &v}
 	case q.Op == core.OpGuardedGet:
-		return core.Result{Code: core.CodeNotFound, Guarded: &v}
+		return core.Result{Code: contract.CodeNotFound, Guarded: &v}
 	}
 	if !w.Value.Exists() {
 		c.above = max(c.above, w.Above)
@@ -48,15 +49,15 @@ func (c *cluster) doGuarded(q *core.Request) core.Result {
 		c.guarded[key] = v
 	}
 	if !w.Holds(&v) {
-		return core.Result{Code: core.CodeConditionFailed, Guarded: &v}
+		return core.Result{Code: contract.CodeConditionFailed, Guarded: &v}
 	}
 	w.Value.Version = max(v.Version, w.Above) + 1
 	c.guarded[key] = w.Value
 	if c.lost > 0 {
 		c.lost--
-		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	}
-	return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: w.Value.Version}}
+	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: w.Value.Version}}
 }
 
 func (c *cluster) listGuarded(q *core.Request) *core.GuardedPage {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -77,7 +78,7 @@ func (q *Across) dropLateJobs(now core.Now) {
 		q.noteTimeout(now)
 	}
 	for q.hasLateJob(now) {
-		q.endLate(core.NotExecuted(core.CodeTimeout))
+		q.endLate(core.NotExecuted(contract.CodeTimeout))
 	}
 }
 
@@ -239,7 +240,7 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 	q.orderWrites()
 	a.plan()
 	if a.isDecided() { // the jobs have used no key
-		q.reply(core.NotExecuted(core.CodeOK))
+		q.reply(core.NotExecuted(contract.CodeOK))
 	}
 }
 
@@ -287,7 +288,7 @@ func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
 		q.stall(a.keysWith(noResult, results))
 		return q.giveUp(now, failure, a.keysWith(failure.Code, results))
 	case a.lacksReceiptSpace(results):
-		return q.giveUp(now, core.NotExecuted(core.CodeOverloaded), a.asked)
+		return q.giveUp(now, core.NotExecuted(contract.CodeOverloaded), a.asked)
 	}
 	if lost := a.lostKeys(results); len(lost) > 0 {
 		q.lose(now, lost)
@@ -334,7 +335,7 @@ func (q *Across) proceed(results []core.Result) {
 		}
 	case a.phase == checking && len(a.remaining) == 0:
 		// The values have existed together only if all keys are unchanged, and not just those of the latest requests.
-		q.reply(core.NotExecuted(core.CodeOK))
+		q.reply(core.NotExecuted(contract.CodeOK))
 	case a.phase == committing:
 		q.reply(results[0])
 	}
@@ -352,7 +353,7 @@ func (q *Across) refuseAll(reply onekey.Reply) {
 	for _, j := range q.jobs {
 		j.reply = reply
 	}
-	q.end(len(q.jobs), Result{Result: core.NotExecuted(core.CodeOK)})
+	q.end(len(q.jobs), Result{Result: core.NotExecuted(contract.CodeOK)})
 	q.attempt.abandon()
 }
 
@@ -395,7 +396,7 @@ func (q *Across) handOver() {
 // giveUp ends the attempt because the requests for some keys have failed. It returns the pause before the next call of Next.
 func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Duration {
 	a := &q.attempt
-	if r.Code == core.CodeTimeout {
+	if r.Code == contract.CodeTimeout {
 		q.noteTimeout(now)
 	}
 	if a.phase == committing && r.Outcome == core.Unknown {
@@ -408,9 +409,9 @@ func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Dura
 	var pause time.Duration
 	switch r.Code {
 	case noResult:
-	case core.CodeTimeout:
+	case contract.CodeTimeout:
 		q.failRead(now, 1, r)
-	case core.CodeSetTooLarge:
+	case contract.CodeSetTooLarge:
 		q.refuseJobsWith(failedKeys, onekey.TooLargeValues())
 	default:
 		pause = q.failJobsWith(now, failedKeys, r)
@@ -433,7 +434,7 @@ func (q *Across) refuseJobsWith(keys []int, reply onekey.Reply) {
 		j.reply = reply
 	}
 	q.jobs = slices.Concat(affected, others)
-	q.end(len(affected), Result{Result: core.NotExecuted(core.CodeOK)})
+	q.end(len(affected), Result{Result: core.NotExecuted(contract.CodeOK)})
 }
 
 // failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -18,7 +19,7 @@ const (
 	maxWrittenBytes = 1 << 20
 
 	// noResult is the code of a request whose attempt was interrupted.
-	noResult core.Code = 0
+	noResult contract.Code = 0
 )
 
 // attempt has the steps of an Across, and knows nothing about jobs. It names keys by their indexes.
@@ -280,7 +281,7 @@ func (a *attempt) noteHolds(results []core.Result) {
 }
 
 // keysWith returns the keys whose latest request has ended with a code.
-func (a *attempt) keysWith(code core.Code, results []core.Result) (keys []int) {
+func (a *attempt) keysWith(code contract.Code, results []core.Result) (keys []int) {
 	for n, i := range a.asked {
 		if results[n].Code == code {
 			keys = append(keys, i)
@@ -294,7 +295,7 @@ func (a *attempt) lostKeys(results []core.Result) (keys []int) {
 	for n, i := range a.asked {
 		r := &results[n]
 		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[i].Stamp
-		if hasNewStamp || r.Code == core.CodeConditionFailed {
+		if hasNewStamp || r.Code == contract.CodeConditionFailed {
 			keys = append(keys, i)
 		}
 	}
@@ -303,5 +304,5 @@ func (a *attempt) lostKeys(results []core.Result) (keys []int) {
 
 // lacksReceiptSpace reports whether the last key has refused the commit although it is unchanged.
 func (a *attempt) lacksReceiptSpace(results []core.Result) bool {
-	return a.phase == committing && results[0].Code == core.CodeConditionFailed && results[0].Guarded.Stamp == a.read[a.last()].Stamp
+	return a.phase == committing && results[0].Code == contract.CodeConditionFailed && results[0].Guarded.Stamp == a.read[a.last()].Stamp
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -77,21 +78,21 @@ func (q *backlog) isLate(now core.Now) bool {
 
 // noteResult notes how the latest request has ended.
 func (q *backlog) noteResult(now core.Now, r *core.Result) {
-	q.unanswered = r.Code == core.CodeTimeout && !r.Contended
+	q.unanswered = r.Code == contract.CodeTimeout && !r.Contended
 	if !q.unanswered {
 		q.answeredAt = now.Mono
 	}
 	if r.Contended {
 		q.lostAt = now.Mono
 	}
-	if r.Code != core.CodeOverloaded {
+	if r.Code != contract.CodeOverloaded {
 		q.pause = 0
 	}
 }
 
 // failRead is fail for a read. A timeout ends only the first job, because the others have later deadlines.
 func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
-	if r.Outcome = core.NotWritten; r.Code != core.CodeTimeout {
+	if r.Outcome = core.NotWritten; r.Code != contract.CodeTimeout {
 		return q.failShared(now, n, r)
 	}
 	q.endLate(r)
@@ -101,7 +102,7 @@ func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
 // fail ends the first n jobs after their request has failed. If the node has only refused it because it is overloaded,
 // patient jobs stay for another try, and fail returns the pause before it.
 func (q *backlog) fail(now core.Now, n int, r core.Result) time.Duration {
-	if r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten {
+	if r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten {
 		q.end(n, Result{Result: r, Delay: q.delay()})
 		return 0
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -24,13 +25,13 @@ func (n *needs) add(before, after *core.GuardedValue) {
 }
 
 // explains reports whether the job may be the reason why a shared request was refused with a code.
-func (j *Job) explains(code core.Code) bool {
+func (j *Job) explains(code contract.Code) bool {
 	switch code {
-	case core.CodeWrongClock:
+	case contract.CodeWrongClock:
 		return j.needs.clock
-	case core.CodeStorageFull:
+	case contract.CodeStorageFull:
 		return j.needs.space
-	case core.CodeStale:
+	case contract.CodeStale:
 		return !j.Seen.IsEmpty()
 	default:
 		return false
@@ -44,7 +45,7 @@ func blame(jobs []*Job, r *core.Result) (failing, spared []*Job) {
 	case r.Outcome == core.Unknown:
 		// The write may have taken effect, so a second run could apply a change twice.
 		mustFail = func(j *Job) bool { return !j.ReadOnly }
-	case r.Code == core.CodeOverloaded:
+	case r.Code == contract.CodeOverloaded:
 		// The request had the turn of its first job, and a node refuses the busiest connections first. The others get one more try.
 		mustFail = func(j *Job) bool { return j.Connection == jobs[0].Connection || j.refused }
 	}
@@ -72,7 +73,7 @@ func (q *backlog) failShared(now core.Now, n int, r core.Result) time.Duration {
 		return pause
 	}
 	for _, j := range spared {
-		j.refused = j.refused || r.Code == core.CodeOverloaded
+		j.refused = j.refused || r.Code == contract.CodeOverloaded
 	}
 	patient := q.jobs[:len(q.jobs)-behind]
 	copy(q.jobs, slices.Concat(spared, patient))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -15,21 +16,23 @@ func at(mono time.Duration) func() core.Now {
 	return func() core.Now { return core.Now{Mono: mono} }
 }
 
-func succeeded() core.Result { return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{}} }
+func succeeded() core.Result {
+	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{}}
+}
 
 // The first write fails, and its first command arrives again at once.
 func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
-	unknown := core.Result{Code: core.CodeStorageFull, Outcome: core.Unknown}
+	unknown := core.Result{Code: contract.CodeStorageFull, Outcome: core.Unknown}
 	for _, tt := range []struct {
 		commands string // each follows the digit of its connection
 		failure  core.Result
 		want     string // the results after one further write
 	}{
-		{"1 set k 1 ex 9, 2 incr k, 3 get k", core.NotExecuted(core.CodeWrongClock), "wrong_clock 1 1"},
-		{"1 set k 1 ex 9, 1 incr k, 2 incr k", core.NotExecuted(core.CodeWrongClock), "wrong_clock wrong_clock 1"},
-		{"1 set k 5, 2 incr k", core.NotExecuted(core.CodeOverloaded), "overloaded 1"},
-		{"1 set k long, 2 set k 1", core.NotExecuted(core.CodeStorageFull), "storage_full OK"},
-		{"1 set k 1, 2 incr k", core.NotExecuted(core.CodeNoMajority), "no_majority no_majority OK"},
+		{"1 set k 1 ex 9, 2 incr k, 3 get k", core.NotExecuted(contract.CodeWrongClock), "wrong_clock 1 1"},
+		{"1 set k 1 ex 9, 1 incr k, 2 incr k", core.NotExecuted(contract.CodeWrongClock), "wrong_clock wrong_clock 1"},
+		{"1 set k 5, 2 incr k", core.NotExecuted(contract.CodeOverloaded), "overloaded 1"},
+		{"1 set k long, 2 set k 1", core.NotExecuted(contract.CodeStorageFull), "storage_full OK"},
+		{"1 set k 1, 2 incr k", core.NotExecuted(contract.CodeNoMajority), "no_majority no_majority OK"},
 		{"1 set k 1, 2 exists k, 3 exists k, 3 incr k", unknown, "storage_full storage_full storage_full 0 OK"},
 	} {
 		q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
@@ -60,16 +63,16 @@ func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		l.runner.options.Backend = coretest.Backend(func(q *core.Request, left time.Duration) core.Result {
 			if q.Guarded.Write.Value.Expires != 0 {
-				return core.NotExecuted(core.CodeWrongClock)
+				return core.NotExecuted(contract.CodeWrongClock)
 			}
 			return l.do(q, left)
 		})
-		var code core.Code
+		var code contract.Code
 		expiring := onekey.Transaction([]onekey.Command{parse("set a 1 ex 9"), parse("incr c")}, nil)
 		l.add("incr", "a b")
 		l.runner.Add(&Job{Command: expiring, Database: 1, Connection: 1, Done: func(r Result) { code = r.Code }})
 		l.run("incr", "a d")
-		if other := l.results["a d"].Code; code != core.CodeWrongClock || other != core.CodeOK {
+		if other := l.results["a d"].Code; code != contract.CodeWrongClock || other != contract.CodeOK {
 			t.Errorf("the job with the expiry ends with %v, and the other one with %v", code, other)
 		}
 	})
@@ -82,7 +85,7 @@ func TestStaleReadSparesJobsThatHaveSeenNothing(t *testing.T) {
 		q.Add(&Job{Command: parse("get k"), Connection: core.Connection(i), Seen: seen, Done: func(Result) {}})
 	}
 	q.Next(at(0))
-	q.Finish(core.Now{}, core.NotExecuted(core.CodeStale))
+	q.Finish(core.Now{}, core.NotExecuted(contract.CodeStale))
 	if r, _ := q.Next(at(0)); r == nil || !r.Context.IsEmpty() {
 		t.Errorf("the next request is %+v", r)
 	}

@@ -50,8 +50,8 @@ func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
 
 // Result is how a job has ended.
 type Result struct {
-	Reply onekey.Reply // if Code is core.CodeOK
-	Delay Delay        // if Code is core.CodeTimeout
+	Reply onekey.Reply // if Code is contract.CodeOK
+	Delay Delay        // if Code is contract.CodeTimeout
 	// Result is that of the write or of the request that has failed. Its outcome is core.Written only after a write.
 	core.Result
 }

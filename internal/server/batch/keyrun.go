@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -116,7 +117,7 @@ func (k *keyRun) finish(request *core.Request, result core.Result) time.Duration
 	return k.queue.Finish(k.runner.now(), result)
 }
 
-func (k *keyRun) pause(d time.Duration, after core.Code) {
+func (k *keyRun) pause(d time.Duration, after contract.Code) {
 	k.runner.pause(d)
 	k.watch.paused(after)
 }

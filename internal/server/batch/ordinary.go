@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -74,7 +75,7 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now, readsFirst := clock(), q.jobs[0].readsFirst()
 		if q.isLate(now) {
-			q.endLate(core.NotExecuted(core.CodeTimeout))
+			q.endLate(core.NotExecuted(contract.CodeTimeout))
 			continue
 		}
 		if q.partial && q.fresh == 0 {
@@ -88,9 +89,9 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		case readsFirst && q.needsClock() && q.known.At == 0:
 			q.known = nil
 		case n == 0:
-			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
+			q.end(1, Result{Result: core.NotExecuted(contract.CodeOK)})
 		case readsFirst && len(steps) == 0 && q.fresh > 0 && (!q.unconfirmed || !mayWrite(q.jobs[:n])):
-			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(core.CodeOK)}); q.fresh == 0 {
+			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(contract.CodeOK)}); q.fresh == 0 {
 				q.known = nil
 			}
 		case q.isLate(now):
@@ -185,7 +186,7 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 	switch {
 	case q.fetching:
 		return q.finishFetch(now, r)
-	case q.sent != nil && r.Code == core.CodeConditionFailed && r.Outcome == core.NotWritten:
+	case q.sent != nil && r.Code == contract.CodeConditionFailed && r.Outcome == core.NotWritten:
 		q.lostAt = now.Mono
 		if r.Found == nil {
 			return turnPause
@@ -193,7 +194,7 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 		q.known = r.Found
 	case q.sent != nil:
 		return q.finishWrite(now, r)
-	case r.Code == core.CodeOK:
+	case r.Code == contract.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
 		q.unconfirmed = r.Unconfirmed
 	default:
@@ -205,7 +206,7 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 // finishFetch takes the result of the empty transaction. If that has no snapshot, it is sent again.
 func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
 	q.fetching = false
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		return q.failRead(now, q.sentFor, r)
 	}
 	q.known, q.fresh = r.Found, q.sentFor
@@ -218,7 +219,7 @@ func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
 	q.known = nil
 	q.alone = max(0, q.alone-1)
 	switch {
-	case r.Code == core.CodeOK:
+	case r.Code == contract.CodeOK:
 		q.writeTime = now.Mono - q.sentAt
 		if len(q.sent.Expected) == 0 {
 			q.computeReplies(r.Found)
@@ -233,10 +234,10 @@ func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
 }
 
 // dependsOnSteps reports whether a transaction may be refused with a code because of the steps of a single job.
-func dependsOnSteps(code core.Code) bool {
+func dependsOnSteps(code contract.Code) bool {
 	switch code {
-	case core.CodeSetTooLarge, core.CodeRefused, core.CodeWrongType, core.CodeNotNumber,
-		core.CodeWrongClock, core.CodeUnsupported, core.CodeStorageFull:
+	case contract.CodeSetTooLarge, contract.CodeRefused, contract.CodeWrongType, contract.CodeNotNumber,
+		contract.CodeWrongClock, contract.CodeUnsupported, contract.CodeStorageFull:
 		return true
 	default:
 		return false

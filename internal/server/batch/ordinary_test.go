@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -20,13 +21,13 @@ func TestOrdinary(t *testing.T) {
 		result core.Result
 	}
 	five := &types.Snapshot{Type: types.Value, Fields: []types.Field{{Value: []byte("5")}}}
-	read, written := exchange{-1, core.Result{Code: core.CodeOK}}, core.Result{Code: core.CodeOK, Outcome: core.Written, Found: five}
-	changed := core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Found: five}
-	unknown, tooLarge := core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.NotExecuted(core.CodeSetTooLarge)
-	wrongClock := core.NotExecuted(core.CodeWrongClock)
+	read, written := exchange{-1, core.Result{Code: contract.CodeOK}}, core.Result{Code: contract.CodeOK, Outcome: core.Written, Found: five}
+	changed := core.Result{Code: contract.CodeConditionFailed, Outcome: core.NotWritten, Found: five}
+	unknown, tooLarge := core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}, core.NotExecuted(contract.CodeSetTooLarge)
+	wrongClock := core.NotExecuted(contract.CodeWrongClock)
 	exists := func(unconfirmed bool) exchange {
 		set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("5")})
-		return exchange{-1, core.Result{Code: core.CodeOK, Set: set, Found: five, Unconfirmed: unconfirmed}}
+		return exchange{-1, core.Result{Code: contract.CodeOK, Set: set, Found: five, Unconfirmed: unconfirmed}}
 	}
 	incr, script := parse("incr k"), parse("incr k")
 	script.Branches = true
@@ -44,14 +45,14 @@ func TestOrdinary(t *testing.T) {
 		"jobs share a write":           {incr, []exchange{{2, written}}, []string{"6", "7"}},
 		"a limit fails only its job":   {incr, []exchange{{2, tooLarge}, {1, tooLarge}, {1, written}}, []string{"set_too_large", "6"}},
 		"so does a wrong clock":        {incr, []exchange{{2, wrongClock}, {1, wrongClock}, {1, written}}, []string{"wrong_clock", "6"}},
-		"no snapshot":                  {incr, []exchange{{2, core.Result{Code: core.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
+		"no snapshot":                  {incr, []exchange{{2, core.Result{Code: contract.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
 		"no retry after unknown":       {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
 		"a pending write is confirmed": {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},
 		"a read is enough":             {script, []exchange{exists(false)}, []string{"exists", "exists"}},
 		"a read is confirmed":          {script, []exchange{exists(true), {0, written}}, []string{"exists", "exists"}},
 		"a confirmation fails":         {script, []exchange{exists(true), {0, unknown}}, []string{"timeout", "timeout"}},
 		"a get needs no confirmation":  {parse("get k"), []exchange{exists(true)}, []string{"5", "5"}},
-		"the key is reserved":          {script, []exchange{read, {1, core.NotExecuted(core.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
+		"the key is reserved":          {script, []exchange{read, {1, core.NotExecuted(contract.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q, expected := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom()), &types.Snapshot{}
@@ -82,7 +83,7 @@ func TestOrdinary(t *testing.T) {
 
 func describeResult(r Result) string {
 	switch {
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return r.Code.String()
 	case r.Reply.Kind == onekey.KindInteger:
 		return strconv.FormatInt(r.Reply.Number, 10)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -48,7 +49,7 @@ func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now := clock()
 		if q.isLate(now) {
-			q.endLate(core.NotExecuted(core.CodeTimeout))
+			q.endLate(core.NotExecuted(contract.CodeTimeout))
 			continue
 		}
 		start, condition, ok := q.start(now)
@@ -56,7 +57,7 @@ func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
 			return q.send(now, 0, core.GuardedWrite{})
 		}
 		v, applied, unchanged := q.apply(clock, now, start, condition)
-		q.end(unchanged, Result{Result: core.NotExecuted(core.CodeOK)})
+		q.end(unchanged, Result{Result: core.NotExecuted(contract.CodeOK)})
 		switch now = clock(); {
 		case len(q.jobs) == 0, q.isLate(now):
 		case !onekey.Same(start, v):
@@ -159,7 +160,7 @@ func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
 }
 
 func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
-	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 		return q.failRead(now, q.sent.arrived, r)
 	}
 	if r.Unconfirmed {
@@ -174,7 +175,7 @@ func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
 func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 	n := q.sent.written
 	switch r.Code {
-	case core.CodeOK:
+	case contract.CodeOK:
 		q.writeTime = now.Mono - q.sent.began
 		v := onekey.Visible(q.sent.value)
 		if v.Exists() {
@@ -185,7 +186,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 		}
 		q.known, q.fresh, r.Outcome = &v, q.sent.arrived, core.Written
 		q.end(n, Result{Result: r})
-	case core.CodeConditionFailed:
+	case contract.CodeConditionFailed:
 		if q.learn(r.Guarded); q.jobs[0].losses > 0 {
 			q.lostAt = now.Mono
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -48,10 +49,10 @@ func (d *driver) next() *core.Request {
 }
 
 // finish lets some time pass, and answers the request.
-func (d *driver) finish(after time.Duration, code core.Code, v core.GuardedValue) {
+func (d *driver) finish(after time.Duration, code contract.Code, v core.GuardedValue) {
 	d.now.Mono, d.now.Wall = d.now.Mono+after, d.now.Wall+after
 	r := core.Result{Code: code, Guarded: &v}
-	if code == core.CodeTimeout {
+	if code == contract.CodeTimeout {
 		r = core.Result{Code: code, Outcome: core.Unknown}
 	}
 	d.Finish(d.now, r)
@@ -101,12 +102,12 @@ func TestLifetimes(t *testing.T) {
 				}
 				switch {
 				case q.Op == core.OpGuardedGet:
-					d.finish(trip, core.CodeOK, stored)
+					d.finish(trip, contract.CodeOK, stored)
 				case w.Holds(&stored):
 					stored.Version++
-					d.finish(trip, core.CodeOK, core.GuardedValue{Version: stored.Version})
+					d.finish(trip, contract.CodeOK, core.GuardedValue{Version: stored.Version})
 				default:
-					d.finish(trip, core.CodeConditionFailed, stored)
+					d.finish(trip, contract.CodeConditionFailed, stored)
 				}
 			}
 			for _, r := range d.results {
@@ -137,7 +138,7 @@ func showLifetime(w *core.GuardedWrite) string {
 // Each lost try of a change counts once, and the next change begins with none.
 func TestLosses(t *testing.T) {
 	d := newDriver()
-	try := func(want uint32, code core.Code) {
+	try := func(want uint32, code contract.Code) {
 		t.Helper()
 		if q := d.next(); q.Op != core.OpGuardedWrite || q.Guarded.Write.Losses != want {
 			t.Fatalf("%v with %d losses; want a write with %d", q.Op, q.Guarded.Write.Losses, want)
@@ -145,22 +146,22 @@ func TestLosses(t *testing.T) {
 		d.finish(trip, code, core.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 1})
 	}
 	d.add("setnx k 1")
-	try(0, core.CodeConditionFailed) // so it ends without a write
+	try(0, contract.CodeConditionFailed) // so it ends without a write
 	for range 2 {
 		for losses := range uint32(3) {
 			d.add("incr k")
-			try(losses, core.CodeConditionFailed)
+			try(losses, contract.CodeConditionFailed)
 		}
-		try(3, core.CodeOK)
+		try(3, contract.CodeOK)
 	}
 }
 
 func TestTimeoutsNameTheirCause(t *testing.T) {
 	type answer struct {
 		after time.Duration
-		code  core.Code
+		code  contract.Code
 	}
-	lost, silent := answer{timeout / 5, core.CodeConditionFailed}, answer{timeout / 5, core.CodeTimeout}
+	lost, silent := answer{timeout / 5, contract.CodeConditionFailed}, answer{timeout / 5, contract.CodeTimeout}
 	for _, tt := range []struct {
 		name    string
 		answers []answer // to the writes
@@ -168,14 +169,14 @@ func TestTimeoutsNameTheirCause(t *testing.T) {
 	}{
 		{"it always loses", []answer{lost, lost, lost, lost, lost}, OtherWrites},
 		{"the time ends during the last try", []answer{lost, lost, lost, lost, silent}, OtherWrites},
-		{"the owners fail after some losses", []answer{lost, lost, {3 * timeout / 5, core.CodeTimeout}}, Owners},
-		{"the owners fail", []answer{{timeout, core.CodeTimeout}}, Owners},
-		{"one try takes all the time", []answer{{timeout, core.CodeConditionFailed}}, SlowCommands},
+		{"the owners fail after some losses", []answer{lost, lost, {3 * timeout / 5, contract.CodeTimeout}}, Owners},
+		{"the owners fail", []answer{{timeout, contract.CodeTimeout}}, Owners},
+		{"one try takes all the time", []answer{{timeout, contract.CodeConditionFailed}}, SlowCommands},
 	} {
 		d := newDriver()
 		d.add("incr k, guard.version k") // the second one waits behind the first
 		d.next()
-		d.finish(0, core.CodeNotFound, core.GuardedValue{})
+		d.finish(0, contract.CodeNotFound, core.GuardedValue{})
 		for _, a := range tt.answers {
 			d.next()
 			d.finish(a.after, a.code, core.GuardedValue{})
@@ -184,7 +185,7 @@ func TestTimeoutsNameTheirCause(t *testing.T) {
 			t.Fatalf("%s: %d jobs have ended", tt.name, len(d.results))
 		}
 		for _, r := range d.results {
-			if r.Code != core.CodeTimeout || r.Delay != tt.want {
+			if r.Code != contract.CodeTimeout || r.Delay != tt.want {
 				t.Errorf("%s: %v with the delay %d; want %d", tt.name, r.Code, r.Delay, tt.want)
 			}
 		}

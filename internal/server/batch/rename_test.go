@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -27,7 +28,7 @@ func TestSlowRenameKeepsTheTTL(t *testing.T) {
 				return
 			}
 			found := &core.GuardedValue{Type: types.Value, Version: 1, Stamp: 1, Expires: int64(time.Hour), Left: left}
-			results = append(results, core.Result{Code: core.CodeOK, Guarded: found})
+			results = append(results, core.Result{Code: contract.CodeOK, Guarded: found})
 		}
 		now.Mono += time.Second
 		q.Finish(now, results)

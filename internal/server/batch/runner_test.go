@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -39,7 +40,7 @@ type register struct {
 
 func (r *register) do(q *core.Request, left time.Duration) core.Result {
 	result := r.execute(q)
-	if result.Code == core.CodeTimeout {
+	if result.Code == contract.CodeTimeout {
 		time.Sleep(left)
 	} else {
 		time.Sleep(trip)
@@ -52,7 +53,7 @@ func (r *register) execute(q *core.Request) (result core.Result) {
 	defer r.mu.Unlock()
 	if q.Guarded.MayGuess && r.guess != nil {
 		r.events = append(r.events, "guess")
-		return core.Result{Code: core.CodeOK, Guarded: r.guess, Unconfirmed: true}
+		return core.Result{Code: contract.CodeOK, Guarded: r.guess, Unconfirmed: true}
 	}
 	w, event := q.Guarded.Write, "read"
 	if q.Op == core.OpGuardedWrite {
@@ -65,14 +66,14 @@ func (r *register) execute(q *core.Request) (result core.Result) {
 			return result
 		}
 	}
-	result.Code = core.CodeOK
+	result.Code = contract.CodeOK
 	switch {
 	case q.Op == core.OpGuardedGet:
 	case w.Holds(&r.value):
 		r.store(w.Value)
-		return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: r.version}}
+		return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: r.version}}
 	default:
-		result.Code = core.CodeConditionFailed
+		result.Code = contract.CodeConditionFailed
 	}
 	result.Guarded = new(r.value)
 	return result
@@ -99,7 +100,7 @@ func (r *register) add(command string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		text := show(result.Reply)
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			text = fmt.Sprint(result.Code, " ", result.Outcome)
 		}
 		r.events = append(r.events, "→ "+text)
@@ -132,7 +133,7 @@ func TestRequests(t *testing.T) {
 
 func testRequests(t *testing.T, quick bool) {
 	t.Helper()
-	overloaded, late := core.NotExecuted(core.CodeOverloaded), core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+	overloaded, late := core.NotExecuted(contract.CodeOverloaded), core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	for _, tt := range []struct {
 		name     string
 		steps    string // commands, "other" with a value that another node writes, "copy" for a guess, and "wait" with a time
@@ -209,7 +210,7 @@ func testRequests(t *testing.T, quick bool) {
 
 func TestStopEndsThePauseBeforeARetry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := &register{failures: []core.Result{core.NotExecuted(core.CodeOverloaded), core.NotExecuted(core.CodeStopped)}}
+		r := &register{failures: []core.Result{core.NotExecuted(contract.CodeOverloaded), core.NotExecuted(contract.CodeStopped)}}
 		r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 		began := time.Now()
 		r.add("patient get k")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -49,13 +50,13 @@ func (l *stepLog) do(q *core.Request, left time.Duration) core.Result {
 	l.steps[step.Kind] = append(l.steps[step.Kind], q.Key.String())
 	r := l.answer(q.Key.String(), step)
 	l.mu.Unlock()
-	if r.Code == core.CodeTimeout {
+	if r.Code == contract.CodeTimeout {
 		time.Sleep(left)
 		return r
 	}
 	time.Sleep(trip)
 	if r.Code == 0 {
-		return core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
+		return core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
 	}
 	return r
 }
@@ -117,7 +118,7 @@ func TestJobsWaitOnlyForEarlierOnesWithACommonKey(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		l.answer = func(key string, s *core.GuardedStep) core.Result {
 			if key == "a" && s.Kind == core.HoldStep && len(l.ended) == 0 {
-				return core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &core.GuardedValue{Stamp: 1}}
+				return core.Result{Code: contract.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &core.GuardedValue{Stamp: 1}}
 			}
 			return core.Result{}
 		}
@@ -133,12 +134,12 @@ func TestFailedKeyFailsOnlyItsJobs(t *testing.T) {
 		withSteps(t, func(t *testing.T, l *stepLog) {
 			l.answer = func(key string, s *core.GuardedStep) core.Result {
 				if key == "z" && s.Kind == kind {
-					return core.NotExecuted(core.CodeNoMajority)
+					return core.NotExecuted(contract.CodeNoMajority)
 				}
 				return core.Result{}
 			}
 			l.run("incr", "a b", "a c", "a z", "a d")
-			for keys, want := range map[string]core.Code{"a c": core.CodeOK, "a z": core.CodeNoMajority, "a d": core.CodeOK} {
+			for keys, want := range map[string]contract.Code{"a c": contract.CodeOK, "a z": contract.CodeNoMajority, "a d": contract.CodeOK} {
 				if got := l.results[keys].Code; got != want {
 					t.Errorf("step %d: the job for %s ends with %v; want %v", kind, keys, got, want)
 				}
@@ -151,13 +152,13 @@ func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		l.answer = func(key string, s *core.GuardedStep) core.Result {
 			if key == "large" && s.Kind == core.ReadStep {
-				return core.NotExecuted(core.CodeSetTooLarge)
+				return core.NotExecuted(contract.CodeSetTooLarge)
 			}
 			return core.Result{}
 		}
 		l.run("incr", "a b", "a c", "a large", "a d")
 		for keys, want := range map[string]bool{"a b": false, "a c": false, "a large": true, "a d": false} {
-			if r := l.results[keys]; r.Code != core.CodeOK || r.Reply.Aborts != want {
+			if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
 				t.Errorf("the job for %s ends with %v, %q", keys, r.Code, r.Reply.Data)
 			}
 		}
@@ -167,7 +168,9 @@ func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
 func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		largest := &core.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, core.SmallGuardedBytes)}
-		l.answer = func(string, *core.GuardedStep) core.Result { return core.Result{Code: core.CodeOK, Guarded: largest} }
+		l.answer = func(string, *core.GuardedStep) core.Result {
+			return core.Result{Code: contract.CodeOK, Guarded: largest}
+		}
 		many := strings.Join(numbered("k%d", core.MaxTransactionKeys), " ")
 		l.run("strlen", many)
 		if reads := len(l.steps[core.ReadStep]); reads > maxStepsAtOnce {
@@ -175,7 +178,7 @@ func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 		}
 		l.run("strlen", "a b", "a c d e", "a f g h i", "a j k l")
 		for keys, want := range map[string]bool{many: true, "a c d e": false, "a f g h i": true, "a j k l": false} {
-			if r := l.results[keys]; r.Code != core.CodeOK || r.Reply.Aborts != want {
+			if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
 				t.Errorf("the job for %.20s ends with %v, %q", keys, r.Code, r.Reply.Data)
 			}
 		}
@@ -186,13 +189,13 @@ func TestSmallJobDoesNotShareALargeAttempt(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		l.answer = func(_ string, s *core.GuardedStep) core.Result {
 			if s.Large {
-				return core.NotExecuted(core.CodeUnsupported)
+				return core.NotExecuted(contract.CodeUnsupported)
 			}
 			return core.Result{}
 		}
 		many := strings.Join(numbered("k%d", core.SmallTransactionKeys+1), " ")
 		l.run("incr", "k0 k1", many, "k1 k2")
-		if large, small := l.results[many].Code, l.results["k1 k2"].Code; large != core.CodeUnsupported || small != core.CodeOK {
+		if large, small := l.results[many].Code, l.results["k1 k2"].Code; large != contract.CodeUnsupported || small != contract.CodeOK {
 			t.Errorf("the large job ends with %v, and the small one with %v", large, small)
 		}
 	})
@@ -211,7 +214,7 @@ func TestOverloadedKeyKeepsCommitting(t *testing.T) {
 			t.Errorf("%d jobs have ended, and %d have committed", len(l.ended), commits)
 		}
 		for _, r := range l.results {
-			if r.Code != core.CodeOK && (r.Outcome != core.NotWritten || r.Delay != SlowCommands) {
+			if r.Code != contract.CodeOK && (r.Outcome != core.NotWritten || r.Delay != SlowCommands) {
 				t.Fatalf("a job ends with %v, %v and the delay %d", r.Code, r.Outcome, r.Delay)
 			}
 		}
@@ -222,11 +225,11 @@ func TestTimeoutOfATransactionNamesItsCause(t *testing.T) {
 	for contended, want := range map[bool]Delay{false: Owners, true: OtherWrites} {
 		withSteps(t, func(t *testing.T, l *stepLog) {
 			l.answer = func(string, *core.GuardedStep) core.Result {
-				return core.Result{Code: core.CodeTimeout, Contended: contended}
+				return core.Result{Code: contract.CodeTimeout, Contended: contended}
 			}
 			l.run("incr", "a b", "b c")
 			for _, keys := range []string{"a b", "b c"} {
-				if r := l.results[keys]; r.Code != core.CodeTimeout || r.Delay != want {
+				if r := l.results[keys]; r.Code != contract.CodeTimeout || r.Delay != want {
 					t.Errorf("the job for %s ends with %v and the delay %d; want %d", keys, r.Code, r.Delay, want)
 				}
 			}
@@ -248,7 +251,7 @@ func TestOlderJobsGetPriorityAfterALoss(t *testing.T) {
 func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 	long.Only(t)
 	for _, kind := range []core.StepKind{core.ReadStep, core.HoldStep} {
-		for _, code := range []core.Code{core.CodeNoMajority, core.CodeStorageFull, core.CodeOverloaded, core.CodeTimeout} {
+		for _, code := range []contract.Code{contract.CodeNoMajority, contract.CodeStorageFull, contract.CodeOverloaded, contract.CodeTimeout} {
 			withSteps(t, func(t *testing.T, l *stepLog) {
 				l.patient = true
 				l.answer = func(key string, s *core.GuardedStep) core.Result {
@@ -266,7 +269,7 @@ func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 				l.runner.Wait()
 				for i := range pairs {
 					good, bad := l.results[fmt.Sprint("a good", i)], l.results[fmt.Sprint("a bad", i)]
-					if good.Code != core.CodeOK || bad.Outcome != core.NotWritten {
+					if good.Code != contract.CodeOK || bad.Outcome != core.NotWritten {
 						t.Fatalf("step %d fails with %v: the jobs of pair %d end with %v and %v, %v", kind, code, i, good.Code, bad.Code, bad.Outcome)
 					}
 				}
@@ -291,7 +294,7 @@ func TestJobsOfAStalledKeyReturnInTheirOrder(t *testing.T) {
 			t.Errorf("the jobs end in the order %q; want %q", l.ended, want)
 		}
 		for keys, r := range l.results {
-			if r.Code != core.CodeOK {
+			if r.Code != contract.CodeOK {
 				t.Errorf("the job for %s ends with %v", keys, r.Code)
 			}
 		}

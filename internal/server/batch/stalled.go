@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -39,7 +40,7 @@ func NewStep(now core.Now, requests int) *Step {
 // Add takes the result of request i, and reports whether all have arrived.
 func (s *Step) Add(now core.Now, i int, r core.Result) bool {
 	// A refusal may need no round trip, so it does not show how long the other requests should take.
-	if !s.succeeded && (r.Code == core.CodeOK || r.Code == core.CodeNotFound) {
+	if !s.succeeded && (r.Code == contract.CodeOK || r.Code == contract.CodeNotFound) {
 		s.succeeded = true
 		s.first = now.Mono
 	}

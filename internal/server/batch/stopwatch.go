@@ -3,6 +3,7 @@ package batch
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -81,8 +82,8 @@ func (w *stopwatch) answered(requests []*core.Request, results ...core.Result) {
 }
 
 // paused notes the end of the pause after a result with this code.
-func (w *stopwatch) paused(after core.Code) {
-	if after == core.CodeOverloaded {
+func (w *stopwatch) paused(after contract.Code) {
+	if after == contract.CodeOverloaded {
 		w.charge(core.CauseQueue)
 	} else {
 		w.charge(core.CauseHeldKey)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -27,7 +28,7 @@ func TestScriptGetsTheTimeOfAGuardedKey(t *testing.T) {
 		q := NewQueue(Limits{Timeout: time.Second, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
 		q.Add(&Job{Command: parse("set k v"), Done: func(Result) {}}, storeTime())
 		q.Next(atFiveSeconds)
-		q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: 1, Time: int64(stored)}})
+		q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Time: int64(stored)}})
 		r, _ := q.Next(atFiveSeconds)
 		if got := r.Guarded.Write.Value; string(got.Data) != string(want.Data) || got.Time != want.Time {
 			t.Errorf("a key with the time %v gets %+v; want %+v", stored, got, want)
@@ -39,11 +40,11 @@ func TestScriptGetsTheClockOfTheOwner(t *testing.T) {
 	q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom())
 	q.Add(storeTime())
 	q.Next(atFiveSeconds)
-	q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK})
+	q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK})
 	if r, _ := q.Next(atFiveSeconds); len(r.Update.Transaction.Steps) > 0 {
 		t.Fatalf("the script writes %+v without the owner's clock", r.Update.Transaction)
 	}
-	q.Finish(atFiveSeconds(), core.Result{Code: core.CodeOK, Found: &types.Snapshot{At: int64(3 * time.Second)}})
+	q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK, Found: &types.Snapshot{At: int64(3 * time.Second)}})
 	if r, _ := q.Next(atFiveSeconds); string(r.Update.Transaction.Steps[0].Value) != "3" {
 		t.Errorf("with the owner's clock at 3 s, the script writes %+v", r.Update.Transaction)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -28,10 +29,10 @@ type Backend interface {
 	// Ask processes a message in the same way as one from a peer. It returns the reply when
 	// its effects are durable. key is empty for Gossip. If there is no reply, the code says
 	// why.
-	Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, core.Code)
+	Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code)
 	// Sum returns the hash of what the node stores at the positions first to last. If most
 	// is above 0, it also lists about as many keys, in the order of their positions.
-	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, core.Code)
+	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, contract.Code)
 	// Status returns the node's view of its cluster. The result must not be changed.
 	Status() core.ClusterStatus
 }
@@ -134,22 +135,22 @@ func parseGet(raw []byte) (core.Key, error) {
 // get answers with the node's own replica of a key.
 func (h *Handler) get(ctx context.Context, key core.Key) answer {
 	result := h.backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, localTimeout)
-	if result.Code != core.CodeOK && result.Code != core.CodeNotFound {
+	if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 		return failed(result.Code)
 	}
 	return done(GetReply{Values: versionsOf(result.Set), Clock: clockOf(result.Set.Clock)})
 }
 
 // failed returns the answer to a request that was not completed.
-func failed(c core.Code) answer {
+func failed(c contract.Code) answer {
 	switch c {
-	case core.CodeTimeout:
+	case contract.CodeTimeout:
 		return answer{status: http.StatusGatewayTimeout, message: fmt.Sprintf("the result was not durable within %v", localTimeout)}
-	case core.CodeNotReady:
+	case contract.CodeNotReady:
 		return unavailable("this node has no layout yet; /health says what it waits for")
-	case core.CodeOverloaded:
+	case contract.CodeOverloaded:
 		return unavailable("this node is overloaded; try again later")
-	case core.CodeStopped:
+	case contract.CodeStopped:
 		return unavailable("this node is stopping")
 	default:
 		return unavailable("this node cannot answer at the moment: " + c.String())
@@ -234,7 +235,7 @@ func refused(why core.Refusal) answer {
 	case core.RefusedStorageFull:
 		return answer{status: http.StatusInsufficientStorage, message: "this node is full; nothing was stored"}
 	case core.RefusedOverloaded:
-		return failed(core.CodeOverloaded)
+		return failed(contract.CodeOverloaded)
 	default:
 		return unavailable("nothing was stored: " + why.String() + "; try again")
 	}
@@ -299,7 +300,7 @@ func (h *Handler) gossip(ctx context.Context, q gossipUpdate) answer {
 	}
 	if len(q.members) > 0 {
 		m := &core.Gossip{State: core.GossipState{Cluster: q.cluster, Format: q.format, Members: q.members}}
-		if _, code := h.backend.Ask(ctx, q.from, core.Key{}, m, localTimeout); code != core.CodeOK {
+		if _, code := h.backend.Ask(ctx, q.from, core.Key{}, m, localTimeout); code != contract.CodeOK {
 			return failed(code)
 		}
 		st = h.backend.Status()
@@ -369,12 +370,12 @@ func parseRoot(s string) (h core.TreeHash, err error) {
 func (h *Handler) sync(ctx context.Context, q syncQuery) answer {
 	reply := SyncReply{Differences: []string{}}
 	sum, code := h.backend.Sum(ctx, q.first, q.last, 0, localTimeout)
-	if code == core.CodeOK && q.root != nil && sum.Sum != *q.root {
+	if code == contract.CodeOK && q.root != nil && sum.Sum != *q.root {
 		var listed core.RangeSum
 		listed, code = h.backend.Sum(ctx, q.first, q.last, maxSyncKeys, localTimeout)
 		reply.list(&listed)
 	}
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		return failed(code)
 	}
 	reply.TreeRoot = rootOf(sum.Sum)

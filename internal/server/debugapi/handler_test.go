@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -34,7 +35,7 @@ type backend struct {
 	from    id.Node
 	message core.Message
 	reply   core.Message
-	code    core.Code
+	code    contract.Code
 
 	sums   []core.RangeSum // one for each call
 	ranges []string        // ranges of all calls
@@ -47,7 +48,7 @@ func (b *backend) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 	return b.result
 }
 
-func (b *backend) Ask(_ context.Context, from id.Node, _ core.Key, m core.Message, _ time.Duration) (core.Message, core.Code) {
+func (b *backend) Ask(_ context.Context, from id.Node, _ core.Key, m core.Message, _ time.Duration) (core.Message, contract.Code) {
 	b.from, b.message = from, m
 	if _, ok := m.(*core.Gossip); ok {
 		b.status.Members = slices.Clone(b.status.Members)
@@ -56,14 +57,14 @@ func (b *backend) Ask(_ context.Context, from id.Node, _ core.Key, m core.Messag
 	return b.reply, b.code
 }
 
-func (b *backend) Sum(_ context.Context, first, last ring.Position, most int, _ time.Duration) (core.RangeSum, core.Code) {
+func (b *backend) Sum(_ context.Context, first, last ring.Position, most int, _ time.Duration) (core.RangeSum, contract.Code) {
 	b.ranges = append(b.ranges, fmt.Sprintf("%x-%x %d", uint64(first), uint64(last), most))
-	if b.code != core.CodeOK {
+	if b.code != contract.CodeOK {
 		return core.RangeSum{}, b.code
 	}
 	sum := b.sums[0]
 	b.sums = b.sums[1:]
-	return sum, core.CodeOK
+	return sum, contract.CodeOK
 }
 
 func (b *backend) Status() core.ClusterStatus { return b.status }
@@ -104,7 +105,7 @@ func TestGetShowsTheWholeSet(t *testing.T) {
 	set, first := version.Siblings{}.Put(version.Clock{}, actor("n1", 1), version.Write{Timestamp: at.UnixNano(), Data: []byte("old")})
 	set, _ = set.Put(version.DotClock(first), actor("n1", 1), version.Write{ID: version.WriteID{15: 7}, Timestamp: at.UnixNano(), Data: []byte("new")})
 	set, _ = set.Put(version.Clock{}, actor("n2", 3), version.Write{Timestamp: at.UnixNano(), Tombstone: true})
-	b := &backend{result: core.Result{Code: core.CodeOK, Set: set}}
+	b := &backend{result: core.Result{Code: contract.CodeOK, Set: set}}
 	w := post(t, b, GetPath, `{"key":"cart"}`)
 	if b.asked == nil || b.asked.Op != core.OpInspect || b.asked.Key.String() != "cart" {
 		t.Fatalf("after asking %+v: %s", b.asked, w.Body)
@@ -129,7 +130,7 @@ func TestVectorsCoverNoSibling(t *testing.T) {
 }
 
 func TestGetOfNothing(t *testing.T) {
-	w := post(t, &backend{result: core.Result{Code: core.CodeNotFound}}, GetPath, `{"key_base64":"/w=="}`)
+	w := post(t, &backend{result: core.Result{Code: contract.CodeNotFound}}, GetPath, `{"key_base64":"/w=="}`)
 	wantOK(t, w, `{"values":[],"clock":{"vector":{}}}`)
 }
 
@@ -147,7 +148,7 @@ func TestClockWithIsolatedDots(t *testing.T) {
 const oneVersion = `"value":{"data":"bWlsaw==","vector_clock":{"n1~00000000000000ab.1":2},"dot":{"actor":"n1~00000000000000ab.1","counter":2}}`
 
 func TestPutIsAnApply(t *testing.T) {
-	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Applied{}, code: core.CodeOK}
+	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Applied{}, code: contract.CodeOK}
 	wantOK(t, post(t, b, PutPath, `{"key":"cart",`+oneVersion+`}`), `{"success":true}`)
 	m, ok := b.message.(*core.Apply)
 	if !ok || b.from != "n1" || m.Key.String() != "cart" || len(m.Set.Versions) != 1 || m.Set.Clock.Len() != 1 {
@@ -161,7 +162,7 @@ func TestPutIsAnApply(t *testing.T) {
 }
 
 func TestHintIsAHint(t *testing.T) {
-	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Hinted{}, code: core.CodeOK}
+	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Hinted{}, code: contract.CodeOK}
 	wantOK(t, post(t, b, HintPath, `{"original_node":"n2","key":"cart",`+oneVersion+`}`), `{"success":true}`)
 	if m, ok := b.message.(*core.Hint); !ok || m.Owner != "n2" || m.Key.String() != "cart" || len(m.Set.Versions) != 1 {
 		t.Errorf("a hint asks for %#v", b.message)
@@ -184,7 +185,7 @@ func TestRefusedWrites(t *testing.T) {
 		core.RefusedOverloaded:  {http.StatusServiceUnavailable, "overloaded"},
 		core.RefusedStale:       {http.StatusServiceUnavailable, "stale layout; try again"},
 	} {
-		w := post(t, &backend{reply: &core.Refused{Why: why}, code: core.CodeOK}, HintPath, `{"original_node":"n2","key":"cart",`+oneVersion+`}`)
+		w := post(t, &backend{reply: &core.Refused{Why: why}, code: contract.CodeOK}, HintPath, `{"original_node":"n2","key":"cart",`+oneVersion+`}`)
 		retry := w.Header().Get("Retry-After") != ""
 		if w.Code != want.status || !strings.Contains(w.Body.String(), want.says) ||
 			!strings.Contains(w.Body.String(), `"success":false`) || retry != (want.status == http.StatusServiceUnavailable) {
@@ -245,7 +246,7 @@ func TestGossipIsMerged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &backend{status: st, code: core.CodeOK, reply: &core.GossipReply{}}
+	b := &backend{status: st, code: contract.CodeOK, reply: &core.GossipReply{}}
 	w := post(t, b, GossipPath, string(shown))
 	m, ok := b.message.(*core.Gossip)
 	if !ok || b.from != "n2" || m.State.Cluster != 0xc || m.State.Format != core.FormatOldest || w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"merged":true`) {
@@ -259,7 +260,7 @@ func TestGossipIsMerged(t *testing.T) {
 			t.Errorf("member %d (-shown +taken in):\n%s", i, diff)
 		}
 	}
-	b = &backend{status: st, code: core.CodeOK}
+	b = &backend{status: st, code: contract.CodeOK}
 	for _, lacks := range []func(*GossipRequest){
 		func(q *GossipRequest) { q.Cluster = "" },
 		func(q *GossipRequest) { q.FromNode = "n9" },
@@ -312,13 +313,13 @@ func TestSync(t *testing.T) {
 			[]string{"0-ffffffffffffffff 0", "0-ffffffffffffffff 1000"},
 		},
 	} {
-		b := &backend{code: core.CodeOK, sums: tt.sums}
+		b := &backend{code: contract.CodeOK, sums: tt.sums}
 		wantOK(t, post(t, b, SyncPath, tt.body), tt.want)
 		if diff := cmp.Diff(tt.ranges, b.ranges); diff != "" {
 			t.Errorf("%s: ranges (-want +got):\n%s", tt.name, diff)
 		}
 	}
-	w := post(t, &backend{code: core.CodeTimeout}, SyncPath, `{}`)
+	w := post(t, &backend{code: contract.CodeTimeout}, SyncPath, `{}`)
 	if w.Code != http.StatusGatewayTimeout || !strings.Contains(w.Body.String(), `"tree_root":""`) {
 		t.Errorf("a range that takes too long: status %d: %s", w.Code, w.Body)
 	}
@@ -447,12 +448,12 @@ func TestErrorsAreShort(t *testing.T) {
 }
 
 func TestFailedRequests(t *testing.T) {
-	for code, status := range map[core.Code]int{
-		core.CodeNotReady:   http.StatusServiceUnavailable,
-		core.CodeOverloaded: http.StatusServiceUnavailable,
-		core.CodeStopped:    http.StatusServiceUnavailable,
-		core.CodeTimeout:    http.StatusGatewayTimeout,
-		core.CodeQuorum:     http.StatusServiceUnavailable,
+	for code, status := range map[contract.Code]int{
+		contract.CodeNotReady:   http.StatusServiceUnavailable,
+		contract.CodeOverloaded: http.StatusServiceUnavailable,
+		contract.CodeStopped:    http.StatusServiceUnavailable,
+		contract.CodeTimeout:    http.StatusGatewayTimeout,
+		contract.CodeQuorum:     http.StatusServiceUnavailable,
 	} {
 		for path, body := range map[string]string{
 			GetPath:  `{"key":"a"}`,
@@ -610,7 +611,7 @@ func TestSlowCallers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				routes := NewHandler(&backend{result: core.Result{Code: core.CodeNotFound}}, slog.New(slog.DiscardHandler)).Routes()
+				routes := NewHandler(&backend{result: core.Result{Code: contract.CodeNotFound}}, slog.New(slog.DiscardHandler)).Routes()
 				ended := make(chan time.Duration, 1)
 				began := time.Now()
 				server := &http.Server{

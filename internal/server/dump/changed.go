@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
@@ -44,10 +45,10 @@ func (r *Reader) readChanged(ctx context.Context, items []core.Item, through bac
 	records := backup.Changed(r.query.Known.Records[:r.knownOrdinary()], digests(items, at), r.query.After, through)
 	for done, size := 0, 0; done < len(records); {
 		if size >= maxBlockBytes {
-			return records[:done], records[done-1].Name(), core.Result{Code: core.CodeOK}
+			return records[:done], records[done-1].Name(), core.Result{Code: contract.CodeOK}
 		}
 		next := records[done:min(done+r.gets, len(records))]
-		if failed := r.readValues(ctx, next); failed.Code != core.CodeOK {
+		if failed := r.readValues(ctx, next); failed.Code != contract.CodeOK {
 			return nil, through, failed
 		}
 		read := 0
@@ -61,7 +62,7 @@ func (r *Reader) readChanged(ctx context.Context, items []core.Item, through bac
 		}
 		done, size = done+len(next), size+read
 	}
-	return records, through, core.Result{Code: core.CodeOK}
+	return records, through, core.Result{Code: contract.CodeOK}
 }
 
 // readValues reads the records that have values.
@@ -70,7 +71,7 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.R
 	var all sync.WaitGroup
 	for i := range records {
 		if records[i].Digest == 0 {
-			results[i].Code = core.CodeOK
+			results[i].Code = contract.CodeOK
 			continue
 		}
 		all.Go(func() {
@@ -81,10 +82,10 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.R
 	}
 	all.Wait()
 	for _, result := range results {
-		if result.Code != core.CodeOK && result.Code != core.CodeNotFound {
+		if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 			return result
 		}
 		r.partial = r.partial || result.Fallbacks > 0
 	}
-	return core.Result{Code: core.CodeOK}
+	return core.Result{Code: contract.CodeOK}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -50,9 +51,9 @@ func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
 	r.block.Records = nil
 	for pages, size := 0, 0; ; pages++ {
 		records, through, result := r.readPage(ctx)
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			if pages > 0 && r.endBlock() {
-				result.Code = core.CodeOK
+				result.Code = contract.CodeOK
 			}
 			return &r.block, result
 		}
@@ -68,7 +69,7 @@ func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
 			return &r.block, result
 		}
 		if ctx.Err() != nil {
-			return &r.block, core.Result{Code: core.CodeTimeout}
+			return &r.block, core.Result{Code: contract.CodeTimeout}
 		}
 	}
 }
@@ -113,11 +114,11 @@ func (r *Reader) Partial() bool { return r.partial }
 // readPage reads the next records, and returns the last key that they cover; the zero name: the partition
 // has no more. The first guarded keys follow the last ordinary ones in the same page.
 func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
-	result.Code = core.CodeOK
+	result.Code = contract.CodeOK
 	if !r.query.After.IsGuarded() {
 		records, through, result = r.readOrdinary(ctx)
 	}
-	if result.Code != core.CodeOK || !through.IsZero() || !r.query.Guarded {
+	if result.Code != contract.CodeOK || !through.IsZero() || !r.query.Guarded {
 		return records, through, result
 	}
 	guarded, through, result := r.readGuarded(ctx)
@@ -130,7 +131,7 @@ func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, thro
 	if r.query.After.IsGuarded() {
 		list.Guarded.After = core.NewGuardedKey(r.query.After.Database, r.query.After.Key)
 	}
-	if result = r.backend.Do(ctx, list, rules.KeysTimeout); result.Code != core.CodeOK {
+	if result = r.backend.Do(ctx, list, rules.KeysTimeout); result.Code != contract.CodeOK {
 		return nil, through, result
 	}
 	page := result.GuardedPage
@@ -155,7 +156,7 @@ func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Data: r.query.Known == nil, Limit: core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
 	}, rules.KeysTimeout)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return nil, backup.Name{}, result
 	}
 	r.partial = r.partial || result.Fallbacks > 0

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -38,7 +38,7 @@ func changedBy(t *testing.T, node id.Node, set version.Siblings, updates ...type
 	t.Helper()
 	for i := range updates {
 		r, code := updates[i].Apply(set, types.Stamp{Actor: actorOf(node), Wall: int64(i + 1)})
-		if code != core.CodeOK {
+		if code != contract.CodeOK {
 			t.Fatal(code)
 		}
 		set = r.Set

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -14,15 +15,15 @@ import (
 // and also answers if that fails. The status must have a layout.
 func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *core.Request, timeout time.Duration) nodestatus.GuardedKey {
 	out := nodestatus.GuardedKeyOf(st, core.NewGuardedKey(get.Guarded.Database, get.Key))
-	found := core.Result{Code: core.CodeNotFound}
+	found := core.Result{Code: contract.CodeNotFound}
 	if st.Guard != nil { // a read would make the cluster decide on a guard
 		found = backend.Do(ctx, get, timeout)
 	}
-	if v := found.Guarded; found.Code == core.CodeOK {
+	if v := found.Guarded; found.Code == contract.CodeOK {
 		out.Held = &nodestatus.GuardedValue{
 			Type: v.Type.String(), Version: strconv.FormatUint(v.Version, 10), Expires: optionalTime(v.Expires), Bytes: len(v.Data),
 		}
-	} else if found.Code != core.CodeNotFound {
+	} else if found.Code != contract.CodeNotFound {
 		out.Error = rules.Explain(core.OpGuardedGet, found)
 	}
 	return out

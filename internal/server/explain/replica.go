@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -38,18 +39,18 @@ type Reserve func(bytes int64) (release func(), ok bool)
 // result.
 func Own(
 	ctx context.Context, backend rules.Backend, st *core.ClusterStatus, key core.Key, timeout time.Duration, reserve Reserve,
-) (*Replica, core.Code) {
+) (*Replica, contract.Code) {
 	own := backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, timeout)
-	if own.Code != core.CodeOK && own.Code != core.CodeNotFound {
+	if own.Code != contract.CodeOK && own.Code != contract.CodeNotFound {
 		return nil, own.Code
 	}
 	hint := backend.Do(ctx, &core.Request{Op: core.OpInspectHint, Key: key}, timeout)
-	if hint.Code != core.CodeOK && hint.Code != core.CodeNotFound {
+	if hint.Code != contract.CodeOK && hint.Code != contract.CodeNotFound {
 		return nil, hint.Code
 	}
 	release, ok := reserve(rules.DataBytes(own.Set)) // the digest needs the same memory again
 	if !ok {
-		return nil, core.CodeOverloaded
+		return nil, contract.CodeOverloaded
 	}
 	defer release()
 	now := time.Now().UnixNano()
@@ -60,7 +61,7 @@ func Own(
 	if hint.Hint != nil {
 		out.Hint = hintOf(st, hint.Hint, now)
 	}
-	return out, core.CodeOK
+	return out, contract.CodeOK
 }
 
 // setOf returns a set as it is at the time now, in Unix nanoseconds.

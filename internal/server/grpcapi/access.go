@@ -12,6 +12,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -95,7 +96,7 @@ func keysOf(q *core.Request) usedKeys { return usedKeys{q.Database(), string(q.K
 func checkCall(ctx context.Context, of *users.Session, path string, keys usedKeys) error {
 	need, ok := users.NeedOf(path)
 	if !ok {
-		return &rules.Refused{Code: core.CodeForbidden, Message: "nobody may call " + path}
+		return &rules.Refused{Code: contract.CodeForbidden, Message: "nobody may call " + path}
 	}
 	return rules.CheckAccess(ctx, of, need.In(keys.database), keys.name)
 }

@@ -20,6 +20,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -84,7 +85,7 @@ func TestEachMethodHasItsNeed(t *testing.T) {
 		}
 		session := s.newSession(t.Context(), usualMessage, new(nowhere), s.Users.Session(users.Client{}))
 		session.accept(t.Context(), m)
-		if f.count() != 0 || len(session.finished) != 1 || session.finished[0].failure == nil || session.finished[0].failure.code != core.CodeUnauthenticated {
+		if f.count() != 0 || len(session.finished) != 1 || session.finished[0].failure == nil || session.finished[0].failure.code != contract.CodeUnauthenticated {
 			t.Errorf("a stranger may send %s in a stream: %v", ops.Get(i).Name(), session.finished)
 		}
 	}
@@ -118,7 +119,7 @@ func dialWithUsers(t *testing.T, f *fake) *grpc.ClientConn {
 }
 
 func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
-	conn := dialWithUsers(t, &fake{result: core.Result{Code: core.CodeOK}})
+	conn := dialWithUsers(t, &fake{result: core.Result{Code: contract.CodeOK}})
 	ann := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the secret")
 	stream, err := dynamov1.NewKVClient(conn).Stream(ann)
 	if err != nil {
@@ -139,7 +140,7 @@ func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
 }
 
 func TestRightsOfCalls(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeOK}}
+	f := &fake{result: core.Result{Code: contract.CodeOK}}
 	f.status.Draining = true // so that a watch ends as soon as its rights are checked
 	conn := dialWithUsers(t, f)
 	kv, lists, typed := dynamov1.NewKVClient(conn), dynamov1.NewListsClient(conn), dynamov1.NewTypesClient(conn)
@@ -210,7 +211,7 @@ func TestRightsOfCalls(t *testing.T) {
 
 // Requests with frames have the rights of the user that a message names, from this message on.
 func TestRightsOfFrames(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeOK}}
+	f := &fake{result: core.Result{Code: contract.CodeOK}}
 	guard := withUsers(t)
 	_, connect := serveFramed(t, f, guard)
 	c := connect()

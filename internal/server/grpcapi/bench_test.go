@@ -8,6 +8,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -41,7 +42,7 @@ func received(tb testing.TB, op core.Op, size int) (once func()) {
 	set := dotted(string(make([]byte, 100)))
 	f := &instant{reply: core.Reply{Result: found(set)}}
 	if op == core.OpPut {
-		f.reply.Result = core.Result{Code: core.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
+		f.reply.Result = core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
 	message := messageOf(tb, op, size)
 	service := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})

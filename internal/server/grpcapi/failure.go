@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -17,10 +18,10 @@ import (
 // failure is a reply for a request that failed.
 type failure struct {
 	dynamov1.Failure
-	code core.Code
+	code contract.Code
 }
 
-func newFailure(c core.Code, message string) *failure {
+func newFailure(c contract.Code, message string) *failure {
 	f := &failure{code: c}
 	// A code and its reason have the same name.
 	f.Reason = dynamov1.Reason(dynamov1.Reason_value["REASON_"+strings.ToUpper(c.String())])
@@ -30,7 +31,7 @@ func newFailure(c core.Code, message string) *failure {
 
 // refusal returns the reply to a request that was not executed.
 func refusal(op core.Op, err error) *failure {
-	code := core.CodeInvalidRequest
+	code := contract.CodeInvalidRequest
 	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		code = r.Code
 	}
@@ -45,7 +46,7 @@ func refusal(op core.Op, err error) *failure {
 func failed(op core.Op, r core.Result) *failure {
 	f := newFailure(r.Code, rules.Explain(op, r))
 	f.Replicas, f.Fallbacks, f.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
-	if r.Code == core.CodeConditionFailed {
+	if r.Code == contract.CodeConditionFailed {
 		f.Version = r.Guarded.Version
 	}
 	if op.IsWrite() {
@@ -69,9 +70,9 @@ func (s *Service) failedAtKey(q *core.Request, r core.Result) *failure {
 // message, in bytes.
 func tooLarge(op core.Op, most int64) *failure {
 	if op == core.OpGuardedGet {
-		return newFailure(core.CodeTooLarge, fmt.Sprintf("the value has more than %d bytes, the limit of this client in %s", most, frame.MaxMessageKey))
+		return newFailure(contract.CodeTooLarge, fmt.Sprintf("the value has more than %d bytes, the limit of this client in %s", most, frame.MaxMessageKey))
 	}
-	return newFailure(core.CodeSetTooLarge, fmt.Sprintf("the siblings of the key have more than %d bytes together, the limit of this client; "+
+	return newFailure(contract.CodeSetTooLarge, fmt.Sprintf("the siblings of the key have more than %d bytes together, the limit of this client; "+
 		"read them with %s in the call's metadata, or over HTTP, and write the merged value with the context of the read", most, frame.MaxMessageKey))
 }
 

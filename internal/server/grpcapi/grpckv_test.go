@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -50,16 +51,16 @@ type fake struct {
 	uses     uses
 }
 
-func (f *fake) Refuses(_ core.Connection, _ core.Op, key core.Key, _ time.Duration) core.Code {
+func (f *fake) Refuses(_ core.Connection, _ core.Op, key core.Key, _ time.Duration) contract.Code {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.full[key.String()] {
 		f.rejected++
 	}
 	if f.full[key.String()] {
-		return core.CodeOverloaded
+		return contract.CodeOverloaded
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 func (f *fake) take(q *core.Request, timeout time.Duration) core.Result {
@@ -197,7 +198,7 @@ func dotted(values ...string) version.Siblings {
 }
 
 func found(s version.Siblings) core.Result {
-	return core.Result{Code: core.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2, Fallbacks: 1}
+	return core.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2, Fallbacks: 1}
 }
 
 func TestCalls(t *testing.T) {
@@ -260,7 +261,7 @@ func TestCalls(t *testing.T) {
 	if f.timeout > 30*time.Second-maxSeenMargin {
 		t.Errorf("its timeout is %v, which leaves no time for the answer that it is stale", f.timeout)
 	}
-	f.result = core.Result{Code: core.CodeNotFound, Context: set.Clock}
+	f.result = core.Result{Code: contract.CodeNotFound, Context: set.Clock}
 	if got, err = kv.Get(t.Context(), &dynamov1.GetRequest{Key: []byte("k")}); err != nil || len(got.Values) != 0 || len(got.Context) == 0 {
 		t.Errorf("a key that does not exist: %v, %v", got, err)
 	}
@@ -283,24 +284,24 @@ func failureOf(t *testing.T, err error) (codes.Code, *dynamov1.Failure) {
 func TestStatuses(t *testing.T) {
 	f := &fake{}
 	kv, _ := start(t, f)
-	for result, want := range map[core.Code]struct {
+	for result, want := range map[contract.Code]struct {
 		code   codes.Code
 		reason dynamov1.Reason
 	}{
-		core.CodeQuorum:          {codes.Unavailable, dynamov1.Reason_REASON_QUORUM},
-		core.CodeTimeout:         {codes.DeadlineExceeded, dynamov1.Reason_REASON_TIMEOUT},
-		core.CodeOverloaded:      {codes.ResourceExhausted, dynamov1.Reason_REASON_OVERLOADED},
-		core.CodeTooManySiblings: {codes.FailedPrecondition, dynamov1.Reason_REASON_TOO_MANY_SIBLINGS},
-		core.CodeSetTooLarge:     {codes.FailedPrecondition, dynamov1.Reason_REASON_SET_TOO_LARGE},
-		core.CodeClockTooLong:    {codes.FailedPrecondition, dynamov1.Reason_REASON_CLOCK_TOO_LONG},
-		core.CodeStorageFull:     {codes.ResourceExhausted, dynamov1.Reason_REASON_STORAGE_FULL},
-		core.CodeNotReady:        {codes.Unavailable, dynamov1.Reason_REASON_NOT_READY},
-		core.CodeStopped:         {codes.Unavailable, dynamov1.Reason_REASON_STOPPED},
-		core.CodeWrongClock:      {codes.Unavailable, dynamov1.Reason_REASON_WRONG_CLOCK},
-		core.CodeUnsupported:     {codes.Unimplemented, dynamov1.Reason_REASON_UNSUPPORTED},
-		core.CodeStale:           {codes.Unavailable, dynamov1.Reason_REASON_STALE},
-		core.CodeNoMajority:      {codes.Unavailable, dynamov1.Reason_REASON_NO_MAJORITY},
-		core.CodeRefused:         {codes.Internal, dynamov1.Reason_REASON_UNSPECIFIED},
+		contract.CodeQuorum:          {codes.Unavailable, dynamov1.Reason_REASON_QUORUM},
+		contract.CodeTimeout:         {codes.DeadlineExceeded, dynamov1.Reason_REASON_TIMEOUT},
+		contract.CodeOverloaded:      {codes.ResourceExhausted, dynamov1.Reason_REASON_OVERLOADED},
+		contract.CodeTooManySiblings: {codes.FailedPrecondition, dynamov1.Reason_REASON_TOO_MANY_SIBLINGS},
+		contract.CodeSetTooLarge:     {codes.FailedPrecondition, dynamov1.Reason_REASON_SET_TOO_LARGE},
+		contract.CodeClockTooLong:    {codes.FailedPrecondition, dynamov1.Reason_REASON_CLOCK_TOO_LONG},
+		contract.CodeStorageFull:     {codes.ResourceExhausted, dynamov1.Reason_REASON_STORAGE_FULL},
+		contract.CodeNotReady:        {codes.Unavailable, dynamov1.Reason_REASON_NOT_READY},
+		contract.CodeStopped:         {codes.Unavailable, dynamov1.Reason_REASON_STOPPED},
+		contract.CodeWrongClock:      {codes.Unavailable, dynamov1.Reason_REASON_WRONG_CLOCK},
+		contract.CodeUnsupported:     {codes.Unimplemented, dynamov1.Reason_REASON_UNSUPPORTED},
+		contract.CodeStale:           {codes.Unavailable, dynamov1.Reason_REASON_STALE},
+		contract.CodeNoMajority:      {codes.Unavailable, dynamov1.Reason_REASON_NO_MAJORITY},
+		contract.CodeRefused:         {codes.Internal, dynamov1.Reason_REASON_UNSPECIFIED},
 	} {
 		f.result = core.Result{Code: result, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
 		_, err := kv.Put(t.Context(), &dynamov1.PutRequest{Key: []byte("k")})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -128,7 +129,7 @@ func guardedValueOf(v *core.GuardedValue) *dynamov1.GuardedValue {
 
 // guardedGotOf returns the reply to a read of a guarded key.
 func guardedGotOf(_ *core.Request, r core.Result) *dynamov1.GuardedValue {
-	if r.Code == core.CodeNotFound {
+	if r.Code == contract.CodeNotFound {
 		return new(dynamov1.GuardedValue)
 	}
 	return guardedValueOf(r.Guarded)

@@ -10,16 +10,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-func guardedResult(code core.Code, typ types.Type) core.Result {
+func guardedResult(code contract.Code, typ types.Type) core.Result {
 	return core.Result{Code: code, Guarded: &core.GuardedValue{Type: typ, Data: []byte("ann"), Version: 7, Expires: 9}}
 }
 
 func TestGuardedCalls(t *testing.T) {
-	f := &fake{result: guardedResult(core.CodeOK, types.Value)}
+	f := &fake{result: guardedResult(contract.CodeOK, types.Value)}
 	to, _ := start(t, f)
 	ctx, key := t.Context(), []byte("k")
 	got, err := to.guarded.Get(ctx, &dynamov1.GuardedGetRequest{Key: key})
@@ -34,7 +35,7 @@ func TestGuardedCalls(t *testing.T) {
 		t.Errorf("a put returns %v, %v, and the backend got %+v", written, err, g)
 	}
 
-	f.result = guardedResult(core.CodeConditionFailed, types.Value)
+	f.result = guardedResult(contract.CodeConditionFailed, types.Value)
 	_, err = to.guarded.Delete(ctx, &dynamov1.GuardedDeleteRequest{Key: key, Condition: ifVersion})
 	code, detail := failureOf(t, err)
 	if code != codes.FailedPrecondition || detail.Reason != dynamov1.Reason_REASON_CONDITION_FAILED || detail.Version != 7 || detail.Present != nil ||
@@ -42,13 +43,13 @@ func TestGuardedCalls(t *testing.T) {
 		t.Errorf("a lost delete: %v, %v", code, detail)
 	}
 
-	f.result = guardedResult(core.CodeOK, types.Set)
+	f.result = guardedResult(contract.CodeOK, types.Set)
 	_, err = to.guarded.Get(ctx, &dynamov1.GuardedGetRequest{Key: key})
 	if _, detail = failureOf(t, err); detail.Reason != dynamov1.Reason_REASON_WRONG_TYPE {
 		t.Errorf("a get of a set: %v", detail)
 	}
 
-	f.result = core.Result{Code: core.CodeNotFound, Guarded: new(core.GuardedValue)}
+	f.result = core.Result{Code: contract.CodeNotFound, Guarded: new(core.GuardedValue)}
 	if got, err = to.guarded.Get(ctx, &dynamov1.GuardedGetRequest{Key: key}); err != nil || got.GetVersion() != 0 {
 		t.Errorf("a get of a missing key returns %v, %v", got, err)
 	}
@@ -77,7 +78,7 @@ func TestRefusedGuardedCalls(t *testing.T) {
 // A write that has lost shows the version to each user who may write, and the value only to one who may read and has
 // asked for it.
 func TestWhoSeesThePresentValue(t *testing.T) {
-	f := &fake{result: guardedResult(core.CodeConditionFailed, types.Value)}
+	f := &fake{result: guardedResult(contract.CodeConditionFailed, types.Value)}
 	ann := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the secret")
 	stream, err := dynamov1.NewKVClient(dialWithUsers(t, f)).Stream(ann)
 	if err != nil {
@@ -104,7 +105,7 @@ func TestWhoSeesThePresentValue(t *testing.T) {
 }
 
 func TestRightsOfGuardedCalls(t *testing.T) {
-	to := dynamov1.NewGuardedClient(dialWithUsers(t, &fake{result: guardedResult(core.CodeOK, types.Value)}))
+	to := dynamov1.NewGuardedClient(dialWithUsers(t, &fake{result: guardedResult(contract.CodeOK, types.Value)}))
 	ann := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the secret")
 	allowed := func(_ any, err error) bool { return status.Code(err) != codes.PermissionDenied }
 	for name, want := range map[string]struct{ read, write bool }{"cart/1": {true, true}, "inbox/1": {false, true}, "user/1": {}} {

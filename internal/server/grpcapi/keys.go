@@ -5,6 +5,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -61,7 +62,7 @@ func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	case err != nil:
 		f := refusal(q.Op(), err)
 		return nil, core.Result{Code: f.code}, f
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return nil, r, failed(q.Op(), r)
 	}
 	reply := &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}
@@ -105,7 +106,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.K
 	case err != nil:
 		c.refuse(refusal(q.Op(), err))
 	case t.service.isStopping():
-		c.refuse(failed(q.Op(), core.NotExecuted(core.CodeStopped)))
+		c.refuse(failed(q.Op(), core.NotExecuted(contract.CodeStopped)))
 	default:
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		t.lists.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -18,7 +19,7 @@ import (
 
 // TestExpiringValues checks when the values of puts expire, and that reads show it.
 func TestExpiringValues(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeOK}}
+	f := &fake{result: core.Result{Code: contract.CodeOK}}
 	kv, _ := start(t, f)
 	const hour = int64(time.Hour)
 	end := time.Now().UnixNano() + hour
@@ -60,12 +61,12 @@ func TestExpiringValues(t *testing.T) {
 // listed answers a query with its own fields as keys.
 func listed(_ context.Context, _ rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 	if q.Cursor == "bad" {
-		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	if q.Cursor == "down" {
-		return rules.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
+		return rules.KeysPage{}, core.Result{Code: contract.CodeQuorum, Required: 2}, nil
 	}
-	return rules.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, core.Result{Code: core.CodeOK}, nil
+	return rules.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, core.Result{Code: contract.CodeOK}, nil
 }
 
 func TestKeys(t *testing.T) {
@@ -161,7 +162,7 @@ func TestListsEndWithTheirSession(t *testing.T) {
 	s.list = func(ctx context.Context, _ rules.Backend, _ rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		close(begun)
 		<-ctx.Done()
-		return rules.KeysPage{}, core.Result{Code: core.CodeTimeout}, nil
+		return rules.KeysPage{}, core.Result{Code: contract.CodeTimeout}, nil
 	}
 	session := unsent(s)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -19,7 +20,7 @@ import (
 type tracer struct {
 	mu    sync.Mutex
 	begun []string // "op traceparent requestID"
-	ended []core.Code
+	ended []contract.Code
 }
 
 func (tr *tracer) Begin(_ context.Context, op core.Op, traceparent, requestID string) (*core.Trace, func(core.Result)) {
@@ -90,7 +91,7 @@ func wantLine(t *testing.T, line map[string]any, want map[string]any) {
 // TestStreamTracesAndLogs checks that each request of a message has its own trace and
 // request ID.
 func TestStreamTracesAndLogs(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
+	f := &fake{result: core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
 	kv, tr, l := watched(t, f, slog.LevelInfo)
 	stream, err := kv.Stream(t.Context())
 	if err != nil {
@@ -115,7 +116,7 @@ func TestStreamTracesAndLogs(t *testing.T) {
 		t.Errorf("a request with an invalid ID got the ID %q", drawn)
 	}
 	wantStrings(t, tr.begun, "put tp1 order-1", "get  order-2", "get  ")
-	if len(tr.ended) != 3 || tr.ended[0] != core.CodeQuorum {
+	if len(tr.ended) != 3 || tr.ended[0] != contract.CodeQuorum {
 		t.Errorf("the traces ended with %v", tr.ended)
 	}
 	if f.asked[0].Trace == nil || f.asked[1].Trace != nil {
@@ -158,7 +159,7 @@ func TestCallsTraceAndLog(t *testing.T) {
 	}
 	wantStrings(t, header.Get("dynamo-request-id"), refused.RequestId)
 	wantStrings(t, tr.begun, "get tp1 order-1")
-	if len(tr.ended) != 1 || tr.ended[0] != core.CodeOK {
+	if len(tr.ended) != 1 || tr.ended[0] != contract.CodeOK {
 		t.Errorf("the traces ended with %v", tr.ended)
 	}
 	logged := l.read(t)

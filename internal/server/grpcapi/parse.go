@@ -119,7 +119,7 @@ func parseContext(q *core.Request, token []byte) error {
 	}
 	c, err := version.DecodeContext(token)
 	if err != nil {
-		return &rules.Refused{Code: core.CodeInvalidContext, Message: err.Error()}
+		return &rules.Refused{Code: contract.CodeInvalidContext, Message: err.Error()}
 	}
 	q.Context, err = rules.BindContext(c, q.Key)
 	q.HasContext = err == nil

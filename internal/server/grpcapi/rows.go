@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -109,7 +110,7 @@ func rowsFailure(op core.Op, r core.Result, refused error) *failure {
 	switch {
 	case refused != nil:
 		return refusal(op, refused)
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return failed(op, r)
 	}
 	return nil
@@ -180,7 +181,7 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 	case err != nil:
 		c.refuse(refusal(op, err))
 	case s.isStopping():
-		c.refuse(failed(op, core.NotExecuted(core.CodeStopped)))
+		c.refuse(failed(op, core.NotExecuted(contract.CodeStopped)))
 	case op == core.OpRange:
 		m := r.GetRange()
 		t.runRange(c, func() core.Flusher {

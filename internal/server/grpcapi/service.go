@@ -12,6 +12,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -161,7 +162,7 @@ func unaryWaiting[R any](
 	}
 	r = rules.AsValue(q, r)
 	o.endTrace(r)
-	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 		return nil, s.fail(ctx, &o, q, s.failedAtKey(q, r))
 	}
 	if !q.Op.IsWrite() {
@@ -196,7 +197,7 @@ func (s *Service) callTimeout(ctx context.Context, q *core.Request) time.Duratio
 
 // overloaded returns the result of a request that is refused because of overload.
 func overloaded() core.Result {
-	return core.NotExecuted(core.CodeOverloaded)
+	return core.NotExecuted(contract.CodeOverloaded)
 }
 
 // sizeOf returns the memory of a request, in bytes.

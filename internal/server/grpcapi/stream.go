@@ -15,6 +15,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -282,12 +283,12 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	if err == nil && t.access != nil {
 		err = checkRequest(ctx, t.access, &q)
 	}
-	code := core.CodeOK
+	code := contract.CodeOK
 	if err == nil {
 		q.Connection = t.client.Connection()
 		code = t.service.Backend.Refuses(q.Connection, q.Op, q.Key, timeout)
 	}
-	if code == core.CodeOverloaded {
+	if code == contract.CodeOverloaded {
 		t.reject(r.Id, q.Op)
 		return
 	}
@@ -299,10 +300,10 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	switch {
 	case err != nil:
 		c.refuse(refusal(q.Op, err))
-	case code != core.CodeOK:
+	case code != contract.CodeOK:
 		c.refuse(failed(q.Op, core.NotExecuted(code)))
 	case t.service.isStopping():
-		c.refuse(failed(q.Op, core.NotExecuted(core.CodeStopped)))
+		c.refuse(failed(q.Op, core.NotExecuted(contract.CodeStopped)))
 	case c.wait == nil && !c.reserve(callBytes+sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
@@ -403,9 +404,9 @@ func (c *call) complete(result core.Result) core.Flusher {
 	q := &c.request
 	r := rules.AsValue(q, result)
 	c.endTrace(r)
-	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 		f := c.session.service.failedAtKey(q, r)
-		if c.present && r.Code == core.CodeConditionFailed {
+		if c.present && r.Code == contract.CodeConditionFailed {
 			c.addPresent(f, r.Guarded)
 		}
 		return c.refuse(f)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -89,7 +90,7 @@ func TestStream(t *testing.T) {
 	if f.timeout != time.Second {
 		t.Errorf("the timeout is %v; want 1 s", f.timeout)
 	}
-	f.result = core.Result{Code: core.CodeQuorum, Outcome: core.Unknown}
+	f.result = core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
 	if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{put(9, "v")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -400,7 +401,7 @@ func TestEncoderKeepsNothing(t *testing.T) {
 		{
 			{id: 2, request: core.Request{Op: core.OpPut, Key: core.NewKey("k")}, result: found(dotted("x"))},
 			{id: 3, failure: failed(core.OpPut, overloaded())},
-			{id: 4, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: core.Result{Code: core.CodeNotFound}},
+			{id: 4, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: core.Result{Code: contract.CodeNotFound}},
 		},
 		{{id: 5, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: found(dotted("d"))}},
 	} {

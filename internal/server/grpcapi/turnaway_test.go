@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -23,7 +24,7 @@ func requestsOf(t testing.TB, all ...*dynamov1.Request) []byte {
 // TestRejectedOnArrival checks that requests which the backend would refuse as overloaded
 // are not started, and that other requests of the message are.
 func TestRejectedOnArrival(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeOK, Outcome: core.Written}, full: map[string]bool{"full": true, "k": true}}
+	f := &fake{result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, full: map[string]bool{"full": true, "k": true}}
 	kv, s := start(t, f)
 	stream, err := kv.Stream(t.Context())
 	if err != nil {
@@ -115,11 +116,11 @@ type rejecting struct {
 	early bool
 }
 
-func (f *rejecting) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
+func (f *rejecting) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
 	if f.early {
-		return core.CodeOverloaded
+		return contract.CodeOverloaded
 	}
-	return core.CodeOK
+	return contract.CodeOK
 }
 
 func (f *rejecting) Enqueue(_ *core.Request, _ time.Duration, to core.ResultReceiver) {

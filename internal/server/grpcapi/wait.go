@@ -102,7 +102,7 @@ func (t *session) acceptWait(ctx context.Context, c *call, timeout time.Duration
 			return c.refuseTraced(err)
 		}
 		if ctx.Err() != nil { // nobody needs the value
-			r = core.NotExecuted(core.CodeTimeout)
+			r = core.NotExecuted(contract.CodeTimeout)
 		}
 		return c.complete(r)
 	})

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
@@ -32,7 +33,7 @@ func TotalsOf(c *core.Counters, st *core.ClusterStatus) *Totals {
 	t := &Totals{Repairs: st.Repairs.Sent + st.Repairs.Own + st.Trees.Repaired + st.Hints.Delivered}
 	for _, op := range core.AsRequest.Ops() {
 		t.Durations.Add(&c.Durations[op])
-		for code := core.CodeOK; code < core.Codes; code++ {
+		for code := contract.CodeOK; code < contract.Codes; code++ {
 			t.Requests += c.Requests[op][code]
 			if code.Info().HTTPStatus >= http.StatusInternalServerError {
 				t.Failures += c.Requests[op][code]

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -28,11 +29,11 @@ func record(t *testing.T, d time.Duration, step func(*core.Counters, *core.Clust
 func TestRates(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		got := record(t, 2*Interval, func(c *core.Counters, st *core.ClusterStatus) {
-			c.Requests[core.OpGet][core.CodeOK] += 80
-			c.Requests[core.OpGet][core.CodeNotFound] += 10
-			c.Requests[core.OpUpdate][core.CodeWrongType] += 5
-			c.Requests[core.OpPut][core.CodeQuorum] += 5
-			c.Requests[core.OpInspect][core.CodeOK] += 1000 // not of a client
+			c.Requests[core.OpGet][contract.CodeOK] += 80
+			c.Requests[core.OpGet][contract.CodeNotFound] += 10
+			c.Requests[core.OpUpdate][contract.CodeWrongType] += 5
+			c.Requests[core.OpPut][contract.CodeQuorum] += 5
+			c.Requests[core.OpInspect][contract.CodeOK] += 1000 // not of a client
 			st.Repairs.Sent++
 			st.Trees.Repaired += 2
 			st.Hints.Delivered += 7

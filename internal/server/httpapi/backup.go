@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -37,7 +38,7 @@ const (
 // answer may end earlier.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	if !s.transfers.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer s.transfers.Release(1)
@@ -65,15 +66,15 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 			}
 			return
 		}
-		if what := tooNew(block, r.Header.Get(backup.FormatHeader)); result.Code == core.CodeOK && what != "" {
+		if what := tooNew(block, r.Header.Get(backup.FormatHeader)); result.Code == contract.CodeOK && what != "" {
 			if blocks == 0 {
 				s.fail(w, r, refusal(core.OpGet, &rules.Refused{
-					Code: core.CodeUnsupported, Message: "the cluster has " + what + ", which this program cannot back up; use a newer one",
+					Code: contract.CodeUnsupported, Message: "the cluster has " + what + ", which this program cannot back up; use a newer one",
 				}))
 			}
 			return
 		}
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			if blocks == 0 { // otherwise the client asks again, and gets the error if it lasts
 				s.fail(w, r, failed(core.OpGet, result))
 			}
@@ -132,7 +133,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	st := s.Backend.Status()
 	newest := st.Layouts.Newest()
 	if newest == nil {
-		return nil, &rules.Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
+		return nil, &rules.Refused{Code: contract.CodeNotReady, Message: contract.CodeNotReady.Info().Message}
 	}
 	p, err := strconv.ParseUint(values.Get("partition"), 10, 32)
 	if err != nil || p >= uint64(newest.Partitions()) {
@@ -189,7 +190,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return nil, rules.Invalidf("web pages must not send backups; send the request from a program")
 	}
-	tooLarge := &rules.Refused{Code: core.CodeTooLarge, Message: "the values have more than " + strconv.Itoa(maxTransferBytes) + " bytes, the limit for a request"}
+	tooLarge := &rules.Refused{Code: contract.CodeTooLarge, Message: "the values have more than " + strconv.Itoa(maxTransferBytes) + " bytes, the limit for a request"}
 	if r.ContentLength > maxTransferBytes {
 		return nil, tooLarge
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -19,7 +20,7 @@ func TestBackupRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fake{result: core.Result{Code: core.CodeQuorum, Required: 2}}
+	f := &fake{result: core.Result{Code: contract.CodeQuorum, Required: 2}}
 	f.status.Layouts.Live = []*ring.Layout{layout}
 	other := core.NewKey("k")
 	partition := 1 - int(layout.At(other.Position()))
@@ -66,7 +67,7 @@ func TestBackupRefusals(t *testing.T) {
 
 // TestRestoreReadsQuorum checks that --min-r does not apply to the question whether a key has values.
 func TestRestoreReadsQuorum(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeNotFound}}
+	f := &fake{result: core.Result{Code: contract.CodeNotFound}}
 	f.status.Quorums = ring.Quorums{R: 2, W: 2}
 	block := string(backup.NewCodec(1<<20).AppendBlock(nil, &backup.Block{
 		Records: []backup.Record{{Key: core.NewKey("k"), Digest: 1, Values: []backup.Value{{Data: []byte("v")}}}},

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -156,20 +157,20 @@ func (b *batchRun) execute(i int) {
 	var result core.Result
 	switch {
 	case b.stopped.Load():
-		result = core.NotExecuted(core.CodeStopped)
+		result = core.NotExecuted(contract.CodeStopped)
 	case time.Now().After(b.until) || b.r.Context().Err() != nil:
-		result = core.NotExecuted(core.CodeTimeout)
+		result = core.NotExecuted(contract.CodeTimeout)
 	default:
 		c.beginTTL()
 		result = b.do(b.w, b.r, c)
 	}
-	if result.Code == core.CodeOK && c.Op == core.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
+	if result.Code == contract.CodeOK && c.Op == core.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
 		return
 	}
-	if result.Code == core.CodeOK || result.Code == core.CodeNotFound {
+	if result.Code == contract.CodeOK || result.Code == contract.CodeNotFound {
 		b.results[i].Context = tokenOf(c.Key, result.Context)
 	}
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		b.setError(i, failed(c.Op, result))
 	}
 }
@@ -179,11 +180,11 @@ func (b *batchRun) setValues(i int, shown []rules.Shown) (ok bool) {
 	size := sizeOf(shown)
 	if total := b.bytes.Add(size); total > maxBatchBytes && total > size {
 		b.bytes.Add(-size)
-		b.setError(i, newFailure(core.CodeTooLarge, fmt.Sprintf("the values of the batch have more than %d bytes; read this key in another request", maxBatchBytes)))
+		b.setError(i, newFailure(contract.CodeTooLarge, fmt.Sprintf("the values of the batch have more than %d bytes; read this key in another request", maxBatchBytes)))
 		return false
 	}
 	if b.releases[i], ok = b.bodies.hold(size); !ok {
-		b.setError(i, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		b.setError(i, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
 		return false
 	}
 	b.results[i].Values = valuesOf(shown)

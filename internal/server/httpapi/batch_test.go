@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -32,13 +33,13 @@ func (b *table) Do(_ context.Context, q *core.Request, _ time.Duration) core.Res
 	value, exists := b.values[key]
 	switch {
 	case key == "down":
-		return core.Result{Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
+		return core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
 	case q.Op == core.OpPut:
 		b.values[key] = string(q.Value)
 	case q.Op == core.OpDelete:
 		delete(b.values, key)
 	case !exists:
-		return core.Result{Code: core.CodeNotFound}
+		return core.Result{Code: contract.CodeNotFound}
 	}
 	return found(siblings(value))
 }

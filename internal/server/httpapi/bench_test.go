@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -17,8 +18,8 @@ func (b instant) Do(context.Context, *core.Request, time.Duration) core.Result {
 
 func (instant) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (instant) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return core.CodeOK
+func (instant) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return contract.CodeOK
 }
 
 // sink is a response that drops the body.
@@ -40,7 +41,7 @@ func served(tb testing.TB, op core.Op) (once func()) {
 	method, target, result := http.MethodGet, "/v1/kv/key-1234", found(set)
 	if op == core.OpPut {
 		method, target = http.MethodPut, target+"?overwrite"
-		result = core.Result{Code: core.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
+		result = core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
 	s := newServer(instant{result}).Server // the checker would be measured too
 	body := bytes.NewReader(value)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -55,7 +55,7 @@ func (s *Server) admitBrowser(w http.ResponseWriter, r *http.Request) bool {
 }
 
 func forbiddenf(format string, args ...any) error {
-	return &rules.Refused{Code: core.CodeForbidden, Message: fmt.Sprintf(format, args...)}
+	return &rules.Refused{Code: contract.CodeForbidden, Message: fmt.Sprintf(format, args...)}
 }
 
 // mayUseHost reports whether a browser may use this host name for a request. The owner of another name could point it at

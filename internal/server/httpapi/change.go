@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -49,9 +50,9 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 	}
 	reply, plan := s.Change(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, rules.ChangeTimeout))
 	switch code := reply.Result.Code; {
-	case code != core.CodeOK:
+	case code != contract.CodeOK:
 		f := newFailure(code, rules.ExplainChange(&reply))
-		if code == core.CodeRefused {
+		if code == contract.CodeRefused {
 			f.status = http.StatusConflict
 		}
 		s.fail(w, r, f)

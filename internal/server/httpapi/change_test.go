@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -61,7 +62,7 @@ func TestChangesAreParsed(t *testing.T) {
 		"/v1/layout/cancel?force=false&dry_run=x": {},
 		"/v1/may-stop?node=n2":                    {Kind: core.StopNode, Nodes: []id.Node{"n2"}},
 	} {
-		o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
+		o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}}}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 		if want.Kind == 0 {
 			wantStatus(t, w, http.StatusBadRequest)
@@ -132,17 +133,17 @@ func unquoted(t *testing.T, w *httptest.ResponseRecorder) string {
 
 func TestChangesThatFail(t *testing.T) {
 	for _, test := range []struct {
-		code   core.Code
+		code   contract.Code
 		detail string
 		status int
 		body   string
 	}{
-		{core.CodeRefused, "n1 is the last node", 409, `{"code":"refused","message":"n1 is the last node"`},
-		{core.CodeQuorum, "more than half must agree", 503, `{"code":"quorum","message":"more than half must agree"`},
-		{core.CodeNotReady, "", 503, `{"code":"not_ready","message":"the node is not ready`},
-		{core.CodeOverloaded, "16 other changes are waiting", 503, `{"code":"overloaded","message":"16 other changes are waiting"`},
-		{core.CodeStopped, "", 503, `{"code":"stopped","message":"the node is stopping"`},
-		{core.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still take effect`},
+		{contract.CodeRefused, "n1 is the last node", 409, `{"code":"refused","message":"n1 is the last node"`},
+		{contract.CodeQuorum, "more than half must agree", 503, `{"code":"quorum","message":"more than half must agree"`},
+		{contract.CodeNotReady, "", 503, `{"code":"not_ready","message":"the node is not ready`},
+		{contract.CodeOverloaded, "16 other changes are waiting", 503, `{"code":"overloaded","message":"16 other changes are waiting"`},
+		{contract.CodeStopped, "", 503, `{"code":"stopped","message":"the node is stopping"`},
+		{contract.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still take effect`},
 	} {
 		o := &changer{reply: core.Reply{Result: core.Result{Code: test.code}, Detail: test.detail}}
 		for _, target := range []string{"/v1/leave?node=n1", "/v1/may-stop?node=n1"} {
@@ -194,13 +195,13 @@ func TestAnswersToChanges(t *testing.T) {
 		},
 		{nil, nodestatus.PlanOf(first, quorums, nodestatus.Rates{Second: 30}), `{"moves":[],"least_bytes":0,"seconds":0}`},
 	} {
-		o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}, Notes: test.notes}, plan: test.plan}
+		o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}, Notes: test.notes}, plan: test.plan}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, "/v1/leave?node=n1")
 		if w.Code != http.StatusOK || w.Body.String() != test.want+"\n" {
 			t.Errorf("%d %swant %s", w.Code, w.Body, test.want)
 		}
 	}
-	o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
+	o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}}}
 	st := core.ClusterStatus{Decisions: decision.State{Stop: decision.Stop{Node: "n2", Until: int64(90*time.Second + time.Millisecond)}}}
 	w := o.ask(t, st, http.MethodPost, "/v1/may-stop?node=n2")
 	if want := `{"node":"n2","until":"1970-01-01T00:01:30Z"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -76,14 +77,14 @@ func (s *Server) sweep(w http.ResponseWriter, r *http.Request, op core.Op, run r
 	}
 	release, ok := s.bodies.reserve(rules.MaxPageBytes)
 	if !ok {
-		s.fail(w, r, failed(op, core.NotExecuted(core.CodeOverloaded)))
+		s.fail(w, r, failed(op, core.NotExecuted(contract.CodeOverloaded)))
 		return
 	}
 	defer release()
 	switch swept, result, err := run(r.Context(), s.Backend, s.Limits, q); {
 	case err != nil:
 		s.fail(w, r, refusal(op, asInvalid(err)))
-	case result.Code != core.CodeOK:
+	case result.Code != contract.CodeOK:
 		s.fail(w, r, failed(op, result))
 	default:
 		s.writeJSON(w, http.StatusOK, sweptJSON{Count: swept.Rows, Done: swept.Cursor == "", Cursor: swept.Cursor})

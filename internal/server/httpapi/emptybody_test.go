@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -23,7 +24,7 @@ func TestBodyIsNotIgnored(t *testing.T) {
 	} {
 		for body, want := range accepted {
 			for _, length := range []int{len(body), -1} { // -1: in chunks
-				f := &fake{result: core.NotExecuted(core.CodeOverloaded), status: dividedStatus(t)}
+				f := &fake{result: core.NotExecuted(contract.CodeOverloaded), status: dividedStatus(t)}
 				c := &changer{reply: core.Reply{Result: f.result}}
 				method, target, _ := strings.Cut(request, " ")
 				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body))

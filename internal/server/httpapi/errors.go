@@ -10,11 +10,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-// The error codes of the HTTP API that are not the name of a core.Code.
+// The error codes of the HTTP API that are not the name of a contract.Code.
 const (
 	codeNoSuchPath       = "no_such_path"
 	codeMethodNotAllowed = "method_not_allowed"
@@ -62,13 +63,13 @@ func notAllowed(w http.ResponseWriter, r *http.Request, methods ...string) failu
 
 // refusal returns the response to a request that was not executed.
 func refusal(op core.Op, err error) failure {
-	code, message, closes := core.CodeInvalidRequest, err.Error(), false
+	code, message, closes := contract.CodeInvalidRequest, err.Error(), false
 	refused, ok := errors.AsType[*rules.Refused](err)
 	switch {
 	case ok:
-		code, closes = refused.Code, refused.Code == core.CodeTooLarge
+		code, closes = refused.Code, refused.Code == contract.CodeTooLarge
 	case errors.Is(err, errBodies):
-		code = core.CodeOverloaded
+		code = contract.CodeOverloaded
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		message, closes = fmt.Sprintf("the body is arriving too slowly: the first MiB may take %v from the start of the request, and each further MiB %v; "+
 			"send it without pauses, with the length that its header announces", headerTimeout+bodyTimeout, progressTimeout), true
@@ -87,10 +88,10 @@ func refusal(op core.Op, err error) failure {
 func failed(op core.Op, r core.Result) failure {
 	f := newFailure(r.Code, rules.Explain(op, r))
 	switch {
-	case r.Code == core.CodeConditionFailed:
+	case r.Code == contract.CodeConditionFailed:
 		f.Version, r.Outcome = strconv.FormatUint(r.Guarded.Version, 10), core.NotWritten
 	case op.IsGuarded(): // their requests count no replicas
-	case r.Code == core.CodeQuorum || r.Code == core.CodeTimeout:
+	case r.Code == contract.CodeQuorum || r.Code == contract.CodeTimeout:
 		f.Acknowledged, f.Required = &r.Acknowledged, &r.Required
 	}
 	if op.IsWrite() {
@@ -99,7 +100,7 @@ func failed(op core.Op, r core.Result) failure {
 	return f
 }
 
-func newFailure(c core.Code, message string) failure {
+func newFailure(c contract.Code, message string) failure {
 	info := c.Info()
 	return failure{status: info.HTTPStatus, retry: info.RetryAfter, Code: info.Name, Message: message}
 }

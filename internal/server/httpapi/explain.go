@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -49,14 +50,14 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 	}
 	st := s.Backend.Status()
 	if st.Layouts.Reading() == nil {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeNotReady}))
+		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeNotReady}))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	if own {
 		c, code := explain.Own(ctx, s.Backend, &st, key, timeout, s.bodies.reserve)
-		if code != core.CodeOK {
+		if code != contract.CodeOK {
 			s.fail(w, r, failed(core.OpGet, core.Result{Code: code}))
 			return
 		}
@@ -64,7 +65,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.explains.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer s.explains.Release(1)
@@ -81,7 +82,7 @@ func (s *Server) askReplica(ctx context.Context, st *core.ClusterStatus, q nodeQ
 			return held, s.ask(ctx, addr, explainPrefix, q, explain.MaxReplicaBytes, held)
 		}
 		held, code := explain.Own(ctx, s.Backend, st, q.key, q.timeout, s.bodies.reserve)
-		if code != core.CodeOK {
+		if code != contract.CodeOK {
 			return nil, errors.New(rules.Explain(core.OpGet, core.Result{Code: code}))
 		}
 		return held, nil
@@ -106,7 +107,7 @@ func (s *Server) explainGuarded(w http.ResponseWriter, r *http.Request) {
 	}
 	st := s.Backend.Status()
 	if st.Layouts.Newest() == nil {
-		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: core.CodeNotReady}))
+		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: contract.CodeNotReady}))
 		return
 	}
 	out := explainGuardedJSON{keyOf(get.Key.Bytes()), explain.Guarded(r.Context(), s.Backend, &st, get, timeout)}

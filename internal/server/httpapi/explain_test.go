@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -24,11 +25,11 @@ type holder struct {
 	fake
 	copy version.Siblings
 	hint *core.HintItem
-	code core.Code // of every result, unless it is 0
+	code contract.Code // of every result, unless it is 0
 }
 
 func (h *holder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	r := core.Result{Code: core.CodeOK}
+	r := core.Result{Code: contract.CodeOK}
 	if q.Op == core.OpInspectHint {
 		r.Hint = h.hint
 	} else {
@@ -106,7 +107,7 @@ func explainIt(t *testing.T, s *checkedServer, target string) (int, explainJSON)
 func explained(t *testing.T, set version.Siblings) explain.Set {
 	t.Helper()
 	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), core.NewKey("k"), time.Second, newBudget(nil).reserve)
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		t.Fatal(code)
 	}
 	return own.Copy
@@ -179,7 +180,7 @@ func TestExplainOfOneNode(t *testing.T) {
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || len(got.Copy.Siblings) != 1 || got.Hint != nil || got.Phase != "stable" {
 		t.Errorf("%v: %s", err, w.Body)
 	}
-	b.code = core.CodeOverloaded
+	b.code = contract.CodeOverloaded
 	w = httptest.NewRecorder()
 	explainServer(b).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/explain/k?own=true", http.NoBody))
 	wantStatus(t, w, http.StatusServiceUnavailable)

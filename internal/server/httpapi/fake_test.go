@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -24,11 +25,11 @@ type fake struct {
 	mu      sync.Mutex
 	asked   *core.Request // the latest request
 	timeout time.Duration
-	refuses core.Code // the result of Refuses; 0 means CodeOK
+	refuses contract.Code // the result of Refuses; 0 means CodeOK
 }
 
-func (f *fake) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return cmp.Or(f.refuses, core.CodeOK)
+func (f *fake) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return cmp.Or(f.refuses, contract.CodeOK)
 }
 
 func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) core.Result {
@@ -103,5 +104,5 @@ const tombstone = "\x00tombstone"
 
 // found returns the result of a read that has found s.
 func found(s version.Siblings) core.Result {
-	return core.Result{Code: core.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2}
+	return core.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2}
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -31,7 +32,7 @@ func (b *blocking) Do(ctx context.Context, q *core.Request, timeout time.Duratio
 func TestStopServesNodesWhileClientsWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := &blocking{release: make(chan struct{})}
-		b.result = core.Result{Code: core.CodeNotFound}
+		b.result = core.Result{Code: contract.CodeNotFound}
 		s := newChecked(Options{
 			Backend: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler),
 			Others: map[string]http.Handler{"/rpc/x": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) })},

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -32,10 +33,10 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result = rules.AsValue(&c.Request, result)
-	if c.wait != nil && result.Code == core.CodeNotFound {
+	if c.wait != nil && result.Code == contract.CodeNotFound {
 		setETag(w, 0)
 	}
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 		return
 	}
@@ -48,7 +49,7 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	case cond.header == headerIfNoneMatch && cond.matches(v.Version):
 		s.writeHeader(w, http.StatusNotModified)
 	case cond.header == headerIfMatch && !cond.matches(v.Version):
-		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeConditionFailed, Guarded: v}))
+		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeConditionFailed, Guarded: v}))
 	default:
 		s.sendGuarded(w, r, c, v.Data)
 	}
@@ -58,7 +59,7 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, data []byte) {
 	release, ok := s.reserveAnswer(c, int64(len(data)))
 	if !ok {
-		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -104,7 +105,7 @@ func (s *Server) addGuarded(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result := s.do(w, r, c)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 		return
 	}
@@ -121,7 +122,7 @@ func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
 // writeGuarded executes a write, and answers with its version or with the present one.
 func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, cond condition) {
 	result := rules.AsValue(&c.Request, s.do(w, r, c))
-	for result.Code == core.CodeConditionFailed {
+	for result.Code == contract.CodeConditionFailed {
 		next := cond.retry(c.Guarded, result.Guarded.Version)
 		if next == nil {
 			break
@@ -129,10 +130,10 @@ func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequ
 		c = &keyRequest{Request: core.Request{Op: c.Op, Key: c.Key, Guarded: next}, params: c.params}
 		result = s.do(w, r, c)
 	}
-	if result.Code == core.CodeOK || result.Code == core.CodeConditionFailed && result.Guarded.Exists() {
+	if result.Code == contract.CodeOK || result.Code == contract.CodeConditionFailed && result.Guarded.Exists() {
 		setETag(w, result.Guarded.Version)
 	}
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 		return
 	}

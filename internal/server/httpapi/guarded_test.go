@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -14,7 +15,7 @@ import (
 // bigVersion cannot be a number in JavaScript.
 const bigVersion, bigETag = 1<<62 + 1, `"4611686018427387905"`
 
-func withGuardedValue(code core.Code, typ types.Type) *fake {
+func withGuardedValue(code contract.Code, typ types.Type) *fake {
 	v := &core.GuardedValue{Type: typ}
 	if typ != types.None {
 		v.Data, v.Version, v.Expires = []byte("ann"), bigVersion, time.Date(2100, 1, 31, 0, 0, 0, 0, time.UTC).UnixNano()
@@ -23,7 +24,7 @@ func withGuardedValue(code core.Code, typ types.Type) *fake {
 }
 
 func TestGetGuardedKey(t *testing.T) {
-	f := withGuardedValue(core.CodeOK, types.Value)
+	f := withGuardedValue(contract.CodeOK, types.Value)
 	w := call(t, f, http.MethodGet, "/v1/guarded/a%2Fb?db=15&timeout=1s", "")
 	wantStatus(t, w, http.StatusOK)
 	if h := w.Header(); w.Body.String() != "ann" || h.Get("ETag") != bigETag || h.Get(HeaderExpires) != "2100-01-31T00:00:00Z" {
@@ -37,8 +38,8 @@ func TestGetGuardedKey(t *testing.T) {
 	} {
 		wantStatus(t, call(t, f, http.MethodGet, "/v1/guarded/k", "", header...), status)
 	}
-	wantStatus(t, call(t, withGuardedValue(core.CodeNotFound, types.None), http.MethodGet, "/v1/guarded/k", ""), http.StatusNotFound)
-	wantStatus(t, call(t, withGuardedValue(core.CodeOK, types.Map), http.MethodGet, "/v1/guarded/k", ""), http.StatusConflict)
+	wantStatus(t, call(t, withGuardedValue(contract.CodeNotFound, types.None), http.MethodGet, "/v1/guarded/k", ""), http.StatusNotFound)
+	wantStatus(t, call(t, withGuardedValue(contract.CodeOK, types.Map), http.MethodGet, "/v1/guarded/k", ""), http.StatusConflict)
 }
 
 func TestConditionsOfGuardedWrites(t *testing.T) {
@@ -52,7 +53,7 @@ func TestConditionsOfGuardedWrites(t *testing.T) {
 		{"If-Match", `"0"`}:    {If: core.IfMissing},
 	} {
 		for method, typ := range map[string]types.Type{http.MethodPut: types.Value, http.MethodDelete: types.None} {
-			f := withGuardedValue(core.CodeOK, types.Value)
+			f := withGuardedValue(contract.CodeOK, types.Value)
 			w := call(t, f, method, "/v1/guarded/k", "", header[:]...)
 			wantStatus(t, w, http.StatusNoContent)
 			got := f.asked.Guarded
@@ -64,7 +65,7 @@ func TestConditionsOfGuardedWrites(t *testing.T) {
 }
 
 func TestGuardedValueExpires(t *testing.T) {
-	f, before := withGuardedValue(core.CodeOK, types.Value), time.Now()
+	f, before := withGuardedValue(contract.CodeOK, types.Value), time.Now()
 	wantStatus(t, call(t, f, http.MethodPut, "/v1/guarded/k?ttl=1h", "ann"), http.StatusNoContent)
 	v := f.asked.Guarded.Write.Value
 	if from := time.Unix(0, v.Expires).Add(-time.Hour); string(v.Data) != "ann" || from.Before(before) || from.After(time.Now()) {
@@ -80,7 +81,7 @@ func TestLostGuardedWrite(t *testing.T) {
 		version uint64
 		tag     string
 	}{types.Value: {bigVersion, bigETag}, types.None: {}} {
-		w := call(t, withGuardedValue(core.CodeConditionFailed, typ), http.MethodPut, "/v1/guarded/k", "bob", "If-Match", "42")
+		w := call(t, withGuardedValue(contract.CodeConditionFailed, typ), http.MethodPut, "/v1/guarded/k", "bob", "If-Match", "42")
 		wantStatus(t, w, http.StatusPreconditionFailed)
 		a := nodehttp.Answer{Body: w.Body.Bytes()}
 		if f := a.Failure(); f.Code != "condition_failed" || f.Outcome != "not_written" || f.Version != want.version || w.Header().Get("ETag") != want.tag ||
@@ -127,7 +128,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 }
 
 func TestPagesUseConditions(t *testing.T) {
-	s := newServer(withGuardedValue(core.CodeOK, types.Value))
+	s := newServer(withGuardedValue(contract.CodeOK, types.Value))
 	s.Origins = []string{shop}
 	asked := fromPage(t, s, shop, http.MethodOptions, "/v1/guarded/k", "Access-Control-Request-Method", "PUT").Header().Get("Access-Control-Allow-Headers")
 	shown := fromPage(t, s, shop, http.MethodGet, "/v1/guarded/k").Header().Get("Access-Control-Expose-Headers")

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -47,7 +48,7 @@ func (h *head) number(name string, n int) {
 
 // result adds the headers for the result of a request.
 func (h *head) result(q *core.Request, r *core.Result) {
-	if r.Code == core.CodeOK || r.Code == core.CodeNotFound {
+	if r.Code == contract.CodeOK || r.Code == contract.CodeNotFound {
 		if !r.Context.IsEmpty() {
 			h.text = version.ContextAt(uint64(q.Key.Position()), r.Context).AppendToken(h.text)
 			h.end(HeaderContext)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -51,7 +52,7 @@ func TestHeadersShareMemory(t *testing.T) {
 // maxLines is the number of headers in the largest head.
 func TestLargestHead(t *testing.T) {
 	set := siblings("v")
-	r := core.Result{Code: core.CodeOK, Set: set, Context: set.Clock, Acknowledged: 2, Required: 2}
+	r := core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 2, Required: 2}
 	var h head
 	h.result(&core.Request{Op: core.OpGet, Key: core.NewKey("k")}, &r)
 	h.time(HeaderTimestamp, 0)

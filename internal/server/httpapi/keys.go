@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
@@ -52,7 +53,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 	q.Private = s.Users != nil && q.PassesOtherKeys()
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
-		s.fail(w, r, failed(q.Op(), core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(q.Op(), core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -65,7 +66,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 	switch {
 	case err != nil:
 		s.fail(w, r, refusal(q.Op(), err))
-	case result.Code != core.CodeOK:
+	case result.Code != contract.CodeOK:
 		s.fail(w, r, failed(q.Op(), result))
 	case q.Collections:
 		s.writeJSON(answerByProgress(w, keysMemory), http.StatusOK, collectionsOf(page))

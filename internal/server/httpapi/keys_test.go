@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -49,7 +50,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 			page.Items = append(page.Items, it)
 		}
 	}
-	return core.Result{Code: core.CodeOK, Page: page}
+	return core.Result{Code: contract.CodeOK, Page: page}
 }
 
 // ask sends a GET to a server with this backend.
@@ -103,7 +104,7 @@ func TestKeysOverHTTP(t *testing.T) {
 			t.Errorf("%.60s: %d %s; want %q", query, w.Code, w.Body, want)
 		}
 	}
-	b.result = core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
+	b.result = core.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
 	if w := b.ask(t, "/v1/keys"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "1 of 2 replicas answered") {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -71,7 +72,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest) (body []byte, release func(), ok bool) {
 	q := &c.Request
 	timeout := cmp.Or(c.timeout, s.Limits.Timeout+id.TransferTime(int(r.ContentLength)))
-	if code := s.Backend.Refuses(top.SenderOf(r.Context()).Connection(), q.Op, q.Key, timeout); code != core.CodeOK {
+	if code := s.Backend.Refuses(top.SenderOf(r.Context()).Connection(), q.Op, q.Key, timeout); code != contract.CodeOK {
 		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
 		return nil, nil, false
 	}
@@ -110,12 +111,12 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, c *keyRequest, r
 	var memory [usualHead]byte
 	h := head{text: memory[:0]}
 	h.result(q, &result)
-	if result.Code == core.CodeOK && q.Op == core.OpGet {
+	if result.Code == contract.CodeOK && q.Op == core.OpGet {
 		s.sendValues(w, r, c, result.Set, &h)
 		return
 	}
 	h.setIn(w.Header())
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(q.Op, result))
 		return
 	}
@@ -129,7 +130,7 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, c *keyReques
 	size := sizeOf(shown)
 	release, ok := s.reserveAnswer(c, size)
 	if !ok {
-		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -137,7 +138,7 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, c *keyReques
 	switch len(shown) {
 	case 0: // only tombstones, and the backend did not report CodeNotFound
 		h.setIn(w.Header())
-		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeNotFound}))
+		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeNotFound}))
 	case 1:
 		h.time(HeaderTimestamp, shown[0].Timestamp)
 		if shown[0].Expires != 0 {

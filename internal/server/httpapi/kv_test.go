@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -37,14 +38,14 @@ func TestGetAnswers(t *testing.T) {
 			`{"data":"djI=","timestamp":"2026-11-24T10:00:01.005Z"}]}` + "\n", two.Clock},
 		{
 			"never written",
-			core.Result{Code: core.CodeNotFound, Acknowledged: 2, Required: 2},
+			core.Result{Code: contract.CodeNotFound, Acknowledged: 2, Required: 2},
 			404,
 			`{"error":{"code":"not_found","message":"the key is not found","request_id":"r1"}}` + "\n",
 			version.Clock{},
 		},
 		{
 			"deleted",
-			core.Result{Code: core.CodeNotFound, Set: deleted, Context: deleted.Clock, Acknowledged: 2, Required: 2},
+			core.Result{Code: contract.CodeNotFound, Set: deleted, Context: deleted.Clock, Acknowledged: 2, Required: 2},
 			404,
 			`{"error":{"code":"not_found","message":"the key is not found","request_id":"r1"}}` + "\n", deleted.Clock,
 		},
@@ -92,7 +93,7 @@ func TestGetHeaders(t *testing.T) {
 
 func TestWriteAnswers(t *testing.T) {
 	clock := version.DotClock(dot(1))
-	ok := core.Result{Code: core.CodeOK, Outcome: core.Written, Context: clock, Acknowledged: 3, Fallbacks: 1, Required: 2}
+	ok := core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: clock, Acknowledged: 3, Fallbacks: 1, Required: 2}
 	for _, method := range []string{"PUT", "DELETE"} {
 		w := call(t, &fake{result: ok}, method, "/v1/kv/k?overwrite=true", "")
 		wantStatus(t, w, http.StatusNoContent)
@@ -320,91 +321,91 @@ func TestFailures(t *testing.T) {
 		body    string
 		retries bool
 	}
-	result := func(c core.Code, o core.Outcome, acknowledged, required int) core.Result {
+	result := func(c contract.Code, o core.Outcome, acknowledged, required int) core.Result {
 		return core.Result{Code: c, Outcome: o, Acknowledged: acknowledged, Required: required}
 	}
 	tests := map[string]failure{
 		"quorum of a put, not written": {
-			"PUT", result(core.CodeQuorum, core.NotWritten, 0, 2), 503,
+			"PUT", result(contract.CodeQuorum, core.NotWritten, 0, 2), 503,
 			`{"error":{"code":"quorum","message":"0 of 2 replicas acknowledged, and no more can be reached; nothing was written",` +
 				`"acknowledged":0,"required":2,"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"quorum of a put, unknown": {
-			"PUT", result(core.CodeQuorum, core.Unknown, 1, 2), 503,
+			"PUT", result(contract.CodeQuorum, core.Unknown, 1, 2), 503,
 			`{"error":{"code":"quorum","message":"1 of 2 replicas acknowledged, and no more can be reached; ` +
 				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
 		},
 		"quorum of a get": {
-			"GET", result(core.CodeQuorum, 0, 1, 2), 503,
+			"GET", result(contract.CodeQuorum, 0, 1, 2), 503,
 			`{"error":{"code":"quorum","message":"1 of 2 replicas answered, and no more can be reached","acknowledged":1,"required":2,"request_id":"r1"}}`, false,
 		},
 		"timeout of a put": {
-			"PUT", result(core.CodeTimeout, core.Unknown, 1, 2), 504,
+			"PUT", result(contract.CodeTimeout, core.Unknown, 1, 2), 504,
 			`{"error":{"code":"timeout","message":"1 of 2 replicas acknowledged in time; ` +
 				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
 		},
 		"timeout of a get": {
-			"GET", result(core.CodeTimeout, 0, 0, 2), 504,
+			"GET", result(contract.CodeTimeout, 0, 0, 2), 504,
 			`{"error":{"code":"timeout","message":"0 of 2 replicas answered in time","acknowledged":0,"required":2,"request_id":"r1"}}`, false,
 		},
 		"timeout before any answer": {
-			"PUT", result(core.CodeTimeout, core.NotWritten, 0, 0), 504,
+			"PUT", result(contract.CodeTimeout, core.NotWritten, 0, 0), 504,
 			`{"error":{"code":"timeout","message":"no result in time; nothing was written","acknowledged":0,"required":0,"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"overloaded": {
-			"PUT", result(core.CodeOverloaded, core.NotWritten, 0, 0), 503,
+			"PUT", result(contract.CodeOverloaded, core.NotWritten, 0, 0), 503,
 			`{"error":{"code":"overloaded","message":"the node is overloaded; retry with exponential backoff",` +
 				`"outcome":"not_written","request_id":"r1"}}`, true,
 		},
 		"too many siblings": {
-			"PUT", result(core.CodeTooManySiblings, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeTooManySiblings, core.NotWritten, 0, 0), 409,
 			`{"error":{"code":"too_many_siblings","message":"the key has too many siblings, because each put without a context adds one; ` +
 				`to replace them, put with overwrite (HTTP: ?overwrite, Go: Overwrite()), or read the key and write the merged value ` +
 				`with the context of the read","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"set too large": {
-			"PUT", result(core.CodeSetTooLarge, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeSetTooLarge, core.NotWritten, 0, 0), 409,
 			`{"error":{"code":"set_too_large","message":"the siblings of the key are too large in total, and each put without a context adds one; ` +
 				`to replace them, put with overwrite (HTTP: ?overwrite, Go: Overwrite()), or read the key and write the merged value ` +
 				`with the context of the read","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"clock too long": {
-			"PUT", result(core.CodeClockTooLong, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeClockTooLong, core.NotWritten, 0, 0), 409,
 			`{"error":{"code":"clock_too_long","message":"the clock of the key is too long for another sibling; read the key, and write the merged value with the context of the read",` +
 				`"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"storage full": {
-			"PUT", result(core.CodeStorageFull, core.NotWritten, 0, 0), 507,
+			"PUT", result(contract.CodeStorageFull, core.NotWritten, 0, 0), 507,
 			`{"error":{"code":"storage_full","message":"too few nodes have space for this write; ` +
 				`nothing was written; reads and deletes still work","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"not ready": {
-			"GET", result(core.CodeNotReady, 0, 0, 0), 503,
+			"GET", result(contract.CodeNotReady, 0, 0, 0), 503,
 			`{"error":{"code":"not_ready","message":"the node is not ready: it has no layout yet, has not compared its clock for a key with a TTL, or its datacentre is leaving; /health says what it waits for","request_id":"r1"}}`, true,
 		},
 		"stopped": {
-			"GET", result(core.CodeStopped, 0, 0, 0), 503,
+			"GET", result(contract.CodeStopped, 0, 0, 0), 503,
 			`{"error":{"code":"stopped","message":"the node is stopping","request_id":"r1"}}`, true,
 		},
 		"a wrong clock": {
-			"PUT", result(core.CodeWrongClock, core.NotWritten, 0, 0), 503,
+			"PUT", result(contract.CodeWrongClock, core.NotWritten, 0, 0), 503,
 			`{"error":{"code":"wrong_clock","message":"the clock of this node is wrong, so the key would expire at the wrong time; ` +
 				`use another node, or set the clock","outcome":"not_written","request_id":"r1"}}`, true,
 		},
 		"not known to all nodes": {
-			"PUT", result(core.CodeUnsupported, core.NotWritten, 0, 0), 501,
+			"PUT", result(contract.CodeUnsupported, core.NotWritten, 0, 0), 501,
 			`{"error":{"code":"unsupported","message":"some members may run a release that does not support this operation; ` +
 				`upgrade all nodes, and start or remove those that are down","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"stale": {
-			"GET", result(core.CodeStale, core.NotWritten, 2, 2), 503,
+			"GET", result(contract.CodeStale, core.NotWritten, 2, 2), 503,
 			`{"error":{"code":"stale","message":"the reachable nodes lack a write that this client has seen; ` +
 				`retry, or read without what it has seen","request_id":"r1"}}`, true,
 		},
 		"an unexpected code": {
-			"GET", result(core.CodeRefused, 0, 0, 0), 500,
+			"GET", result(contract.CodeRefused, 0, 0, 0), 500,
 			`{"error":{"code":"refused","message":"unexpected result refused","request_id":"r1"}}`, false,
 		},
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -107,7 +108,7 @@ func TestHealthOfANodeInTheWrongCluster(t *testing.T) {
 func TestRefusedWithoutContinue(t *testing.T) {
 	for name, test := range map[string]struct {
 		request string
-		refuses core.Code
+		refuses contract.Code
 		status  int
 	}{
 		"an unknown path":         {"PUT /nothing", 0, 404},
@@ -117,9 +118,9 @@ func TestRefusedWithoutContinue(t *testing.T) {
 		"an empty key":            {"PUT /v1/kv/", 0, 400},
 		"a wrong context":         {"PUT /v1/kv/k HTTP/1.1\r\nDynamo-Context: x", 0, 400},
 		"a wrong idempotency key": {"PUT /v1/kv/k HTTP/1.1\r\nIdempotency-Key: ", 0, 400},
-		"overload":                {"PUT /v1/kv/k", core.CodeOverloaded, 503},
-		"no layout":               {"PUT /v1/kv/k", core.CodeNotReady, 503},
-		"a stop":                  {"PUT /v1/kv/k", core.CodeStopped, 503},
+		"overload":                {"PUT /v1/kv/k", contract.CodeOverloaded, 503},
+		"no layout":               {"PUT /v1/kv/k", contract.CodeNotReady, 503},
+		"a stop":                  {"PUT /v1/kv/k", contract.CodeStopped, 503},
 		"a large value":           {"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: 1025", 0, 413},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +143,7 @@ func TestRefusedWithoutContinue(t *testing.T) {
 
 // A client whose header is accepted gets 100 Continue and then sends its value.
 func TestContinue(t *testing.T) {
-	f := &fake{result: core.Result{Code: core.CodeOK}}
+	f := &fake{result: core.Result{Code: contract.CodeOK}}
 	srv := httptest.NewServer(newServer(f))
 	defer srv.Close()
 	var d net.Dialer
@@ -217,7 +218,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 // Stop returns even if clients go on sending requests.
 func TestStopWithActiveClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newServer(&fake{result: core.Result{Code: core.CodeNotFound}})
+		s := newServer(&fake{result: core.Result{Code: contract.CodeNotFound}})
 		l := newPipeListener()
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(l) }()

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/overview"
@@ -44,7 +45,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.startOverview(r.Context(), q.timeout) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	q.requestID = w.Header().Get(HeaderRequestID)

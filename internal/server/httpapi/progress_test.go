@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -23,7 +24,7 @@ func TestSlowProgress(t *testing.T) {
 	)
 	value := strings.Repeat("v", size)
 	bubble.Test(t, func(t *testing.T) {
-		f := &fake{result: core.Result{Code: core.CodeOK}}
+		f := &fake{result: core.Result{Code: contract.CodeOK}}
 		s := newServer(f)
 		s.Limits.MaxValueBytes = size
 		l := newPipeListener()

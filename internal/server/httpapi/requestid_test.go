@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -53,7 +54,7 @@ func logged(t *testing.T, level slog.Level, b rules.Backend, method, target stri
 }
 
 func TestFailuresAreLoggedWithTheirID(t *testing.T) {
-	b := &fake{result: core.Result{Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
+	b := &fake{result: core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
 	lines, w := logged(t, slog.LevelInfo, b, "PUT", "/v1/kv/cart%2F1")
 	if len(lines) != 1 || lines[0]["request_id"] != "r7" || lines[0]["code"] != "quorum" || lines[0]["outcome"] != "unknown" ||
 		lines[0]["path"] != "/v1/kv/cart%2F1" || lines[0]["status"] != 503.0 {
@@ -85,7 +86,7 @@ func TestRequestsAreLoggedOnLevelDebug(t *testing.T) {
 // beginner traces every request and records its calls.
 type beginner struct {
 	traceparent, requestID string
-	ended                  []core.Code
+	ended                  []contract.Code
 }
 
 func (b *beginner) Begin(_ context.Context, _ core.Op, traceparent, requestID string) (*core.Trace, func(core.Result)) {
@@ -95,7 +96,7 @@ func (b *beginner) Begin(_ context.Context, _ core.Op, traceparent, requestID st
 
 func TestRequestsAreTraced(t *testing.T) {
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-	f, tracer := &fake{result: core.Result{Code: core.CodeTimeout}}, &beginner{}
+	f, tracer := &fake{result: core.Result{Code: contract.CodeTimeout}}, &beginner{}
 	var out bytes.Buffer
 	logger := slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s := newChecked(Options{Backend: f, Limits: testLimits, Tracer: tracer, Logger: logger})
@@ -103,7 +104,7 @@ func TestRequestsAreTraced(t *testing.T) {
 	r.Header.Set("Traceparent", parent)
 	r.Header.Set(HeaderRequestID, "r7")
 	s.ServeHTTP(httptest.NewRecorder(), r)
-	if tracer.traceparent != parent || tracer.requestID != "r7" || len(tracer.ended) != 1 || tracer.ended[0] != core.CodeTimeout {
+	if tracer.traceparent != parent || tracer.requestID != "r7" || len(tracer.ended) != 1 || tracer.ended[0] != contract.CodeTimeout {
 		t.Errorf("the tracer got %+v", tracer)
 	}
 	if f.asked.Trace == nil || f.asked.Trace.Span != (core.SpanID{2}) {

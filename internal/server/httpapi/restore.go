@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -25,7 +26,7 @@ type restoreQuery struct {
 // restore writes the records of the block in the body.
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	if !s.restores.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpPut, core.NotExecuted(core.CodeOverloaded)))
+		s.fail(w, r, failed(core.OpPut, core.NotExecuted(contract.CodeOverloaded)))
 		return
 	}
 	defer s.restores.Release(1)
@@ -43,7 +44,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Turns: s.restoreTurns, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {
-		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
+		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != contract.CodeConditionFailed {
 			s.fail(w, r, failed(core.OpGuardedWrite, result))
 			return
 		}
@@ -93,7 +94,7 @@ func (s *Server) checkRestoredPrefix(r *http.Request, q restoreQuery, records []
 		return nil
 	}
 	err = s.accessTo(r, "")(r.Context())
-	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeForbidden {
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == contract.CodeForbidden {
 		refused.Message += "; versions from another cluster affect all guarded keys, so omit the versions or the guarded keys"
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -95,7 +96,7 @@ func collectionIn(r *http.Request) string {
 
 // asInvalid reports a name that is too long as an invalid request, like a key. The status 413 is for bodies.
 func asInvalid(err error) error {
-	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeTooLarge {
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == contract.CodeTooLarge {
 		return rules.Invalidf("%v", err)
 	}
 	return err
@@ -126,9 +127,9 @@ func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 	if ok {
 		defer release()
 	} else {
-		result.Code = core.CodeOverloaded
+		result.Code = contract.CodeOverloaded
 	}
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(core.OpRange, result))
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -28,7 +29,7 @@ func (s *Server) sizes(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	report, result := s.readSizes(r, q)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(core.OpList, result))
 		return
 	}
@@ -37,7 +38,7 @@ func (s *Server) sizes(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) readSizes(r *http.Request, q sizesQuery) (sizes.Report, core.Result) {
 	if !s.sizeReports.TryAcquire(1) {
-		return sizes.Report{}, core.Result{Code: core.CodeOverloaded}
+		return sizes.Report{}, core.Result{Code: contract.CodeOverloaded}
 	}
 	defer s.sizeReports.Release(1)
 	if q.all {

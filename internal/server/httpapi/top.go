@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -36,7 +37,7 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.startOverview(r.Context(), q.timeout) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	q.requestID = w.Header().Get(HeaderRequestID)

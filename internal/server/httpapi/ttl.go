@@ -78,16 +78,16 @@ func (s *Server) doTTL(w http.ResponseWriter, r *http.Request, c *keyRequest, re
 		return e, false
 	}
 	result := s.do(w, r, c)
-	if e = rules.ExpiryOf(c.Op, &result, time.Now()); result.Code == core.CodeOK && !e.Exists {
-		result.Code, result.Outcome = core.CodeNotFound, core.NotWritten
+	if e = rules.ExpiryOf(c.Op, &result, time.Now()); result.Code == contract.CodeOK && !e.Exists {
+		result.Code, result.Outcome = contract.CodeNotFound, core.NotWritten
 	}
 	if !c.Op.IsGuarded() {
 		h := head{}
 		h.result(&c.Request, &result)
 		h.setIn(w.Header())
 	}
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 	}
-	return e, result.Code == core.CodeOK
+	return e, result.Code == contract.CodeOK
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -35,10 +36,10 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	q := &c.Request
 	result := s.do(w, r, c)
 	var body any
-	if result.Code == core.CodeOK {
+	if result.Code == contract.CodeOK {
 		release, ok := s.bodies.reserve(rules.DataBytes(result.Set))
 		if !ok {
-			s.fail(w, r, failed(q.Op, core.Result{Code: core.CodeOverloaded}))
+			s.fail(w, r, failed(q.Op, core.Result{Code: contract.CodeOverloaded}))
 			return
 		}
 		defer release()
@@ -46,11 +47,11 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	}
 	h := head{}
 	h.result(q, &result)
-	if expires := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && expires != 0 {
+	if expires := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == contract.CodeOK && expires != 0 {
 		h.time(HeaderExpires, expires)
 	}
 	h.setIn(w.Header())
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(q.Op, result))
 		return
 	}
@@ -101,7 +102,7 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	h := head{}
 	h.result(q, &result)
 	h.setIn(w.Header())
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		s.fail(w, r, failed(q.Op, result))
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -20,10 +21,10 @@ type keeper struct {
 
 func (k *keeper) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
 	k.fake.Do(ctx, q, timeout)
-	r := core.Result{Code: core.CodeOK, Acknowledged: 2, Required: 2, Outcome: core.Written}
+	r := core.Result{Code: contract.CodeOK, Acknowledged: 2, Required: 2, Outcome: core.Written}
 	if q.Op == core.OpUpdate {
 		var done types.Result
-		if done, r.Code = q.Update.Apply(k.set, types.Stamp{Actor: actorOf("n1"), Wall: 1}); r.Code != core.CodeOK {
+		if done, r.Code = q.Update.Apply(k.set, types.Stamp{Actor: actorOf("n1"), Wall: 1}); r.Code != contract.CodeOK {
 			r.Outcome = core.NotWritten
 			return r
 		}
@@ -129,7 +130,7 @@ func TestTypedRequests(t *testing.T) {
 		t.Error(w.Body)
 	}
 	wantStatus(t, callBackend(t, k, "POST", "/v1/sets/k", strings.Repeat(" ", testLimits.MaxValueBytes+1)), http.StatusRequestEntityTooLarge)
-	k.refuses = core.CodeOverloaded
+	k.refuses = contract.CodeOverloaded
 	wantStatus(t, callBackend(t, k, "POST", "/v1/sets/k", "{"), http.StatusServiceUnavailable)
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -35,23 +36,23 @@ type mapFieldsJSON struct {
 }
 
 // contentOf returns the body for what a read has found, or the code that says why there is none.
-func contentOf(r core.Result, typ types.Type, now int64) (body any, code core.Code) {
+func contentOf(r core.Result, typ types.Type, now int64) (body any, code contract.Code) {
 	found, fields := types.Read(r.Set, now)
 	switch {
 	case found == types.None:
-		return nil, core.CodeNotFound
+		return nil, contract.CodeNotFound
 	case found != typ:
-		return nil, core.CodeWrongType
+		return nil, contract.CodeWrongType
 	case typ == types.Set:
-		return membersOf(fields), core.CodeOK
+		return membersOf(fields), contract.CodeOK
 	case typ == types.Map:
-		return fieldsOf(fields), core.CodeOK
+		return fieldsOf(fields), contract.CodeOK
 	}
 	n, ok := types.Number(fields[0].Value)
 	if !ok {
-		return nil, core.CodeNotNumber
+		return nil, contract.CodeNotNumber
 	}
-	return counterJSON{Value: n}, core.CodeOK
+	return counterJSON{Value: n}, contract.CodeOK
 }
 
 func membersOf(fields []types.Field) setMembersJSON {

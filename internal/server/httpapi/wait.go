@@ -41,7 +41,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	if c.wait != nil && (result.Code == core.CodeOK || result.Code == core.CodeNotFound) {
+	if c.wait != nil && (result.Code == contract.CodeOK || result.Code == contract.CodeNotFound) {
 		tag := rules.TagOf(&result)
 		w.Header().Set(headerETag, `"`+strconv.FormatUint(tag, 16)+"."+tokenOf(c.Key, result.Context)+`"`)
 		if tag != 0 && unchanged != nil && unchanged(tag) {

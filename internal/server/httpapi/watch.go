@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -56,7 +57,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		t.end(r, refusal(core.OpWatch, asInvalid(err)))
-	case result.Code != core.CodeOK:
+	case result.Code != contract.CodeOK:
 		t.end(r, failed(core.OpWatch, result))
 	}
 }

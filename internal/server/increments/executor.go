@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -67,18 +68,18 @@ func (e *Executor) start(j *batch.Job) bool {
 }
 
 // sum adds an amount to the text of a key with a type. A missing key counts as 0.
-func sum(typ types.Type, text []byte, amount int64) (int64, core.Code) {
+func sum(typ types.Type, text []byte, amount int64) (int64, contract.Code) {
 	if typ == types.None {
-		return amount, core.CodeOK
+		return amount, contract.CodeOK
 	}
 	if typ != types.Value {
-		return 0, core.CodeWrongType
+		return 0, contract.CodeWrongType
 	}
 	before, isNumber := types.Number(text)
 	tooHigh := amount > 0 && before > math.MaxInt64-amount
 	tooLow := amount < 0 && before < math.MinInt64-amount
 	if !isNumber || tooHigh || tooLow {
-		return 0, core.CodeNotNumber
+		return 0, contract.CodeNotNumber
 	}
-	return before + amount, core.CodeOK
+	return before + amount, contract.CodeOK
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -36,10 +37,10 @@ func (k *slowKey) do(q *core.Request) core.Result {
 		<-k.proceed
 	}
 	if q.Op == core.OpGuardedGet {
-		return core.Result{Code: core.CodeNotFound, Guarded: new(core.GuardedValue)}
+		return core.Result{Code: contract.CodeNotFound, Guarded: new(core.GuardedValue)}
 	}
 	k.written = append(k.written, string(q.Guarded.Write.Value.Data))
-	return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: 1}}
+	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1}}
 }
 
 func guardedAdd() *core.Request {
@@ -80,7 +81,7 @@ func TestOutcomeOfATimeout(t *testing.T) {
 			r := e.Do(t.Context(), guardedAdd(), time.Second)
 			close(k.proceed)
 			e.batches.Wait()
-			if r.Code != core.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
+			if r.Code != contract.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
 				t.Errorf("with a slow %v: %v, %v, and the writes %q", c.slow, r.Code, r.Outcome, k.written)
 			}
 		})
@@ -95,7 +96,7 @@ func TestAdditionsThatMustNotBegin(t *testing.T) {
 	late := e.Do(t.Context(), q, time.Minute)
 	e.Close()
 	closed := e.Do(t.Context(), guardedAdd(), time.Minute)
-	if late.Code != core.CodeTimeout || closed.Code != core.CodeStopped || len(k.written) > 0 {
+	if late.Code != contract.CodeTimeout || closed.Code != contract.CodeStopped || len(k.written) > 0 {
 		t.Errorf("late: %v; after Close: %v; writes: %q", late.Code, closed.Code, k.written)
 	}
 }
@@ -103,17 +104,17 @@ func TestAdditionsThatMustNotBegin(t *testing.T) {
 func TestHitLeavesTheFirstOwnerOnlyForAWrongClock(t *testing.T) {
 	for _, c := range []struct {
 		ofFirstOwner core.Result
-		want         core.Code
+		want         contract.Code
 	}{
-		{core.NotExecuted(core.CodeWrongClock), core.CodeOK},
-		{core.NotExecuted(core.CodeOverloaded), core.CodeOverloaded},
-		{core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.CodeTimeout},
+		{core.NotExecuted(contract.CodeWrongClock), contract.CodeOK},
+		{core.NotExecuted(contract.CodeOverloaded), contract.CodeOverloaded},
+		{core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}, contract.CodeTimeout},
 	} {
 		e := newExecutor(func(q *core.Request) core.Result {
 			if q.Options.FirstOwner {
 				return c.ofFirstOwner
 			}
-			return core.Result{Code: core.CodeOK, Found: new(types.Snapshot)}
+			return core.Result{Code: contract.CodeOK, Found: new(types.Snapshot)}
 		})
 		hit := &core.Request{Op: core.OpUpdate, Key: core.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
 		if r := e.Do(t.Context(), hit, time.Minute); r.Code != c.want {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -18,10 +19,10 @@ type Addition struct {
 	write  core.GuardedWrite // has the condition and the lifetime
 	amount int64
 
-	mu        sync.Mutex // guards the fields below
-	code      core.Code  // of the latest try
-	applied   bool       // a try has changed the value, so a write may have the addition
-	abandoned bool       // the caller has given up, so further tries change nothing
+	mu        sync.Mutex    // guards the fields below
+	code      contract.Code // of the latest try
+	applied   bool          // a try has changed the value, so a write may have the addition
+	abandoned bool          // the caller has given up, so further tries change nothing
 }
 
 // NewAddition returns the addition that a request asks for.
@@ -39,10 +40,10 @@ func (a *Addition) apply(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, 
 	defer a.mu.Unlock()
 	number, code := sum(v.Type, v.Data, a.amount)
 	if !a.write.Holds(&v) {
-		code = core.CodeConditionFailed
+		code = contract.CodeConditionFailed
 	}
 	a.code = code
-	if code != core.CodeOK || a.abandoned {
+	if code != contract.CodeOK || a.abandoned {
 		return v, onekey.Reply{}
 	}
 	a.applied = true
@@ -63,9 +64,9 @@ func (a *Addition) abandon() core.Result {
 	defer a.mu.Unlock()
 	a.abandoned = true
 	if a.applied {
-		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	}
-	return core.NotExecuted(core.CodeTimeout)
+	return core.NotExecuted(contract.CodeTimeout)
 }
 
 // resultOf converts the result of the addition's job.
@@ -73,21 +74,21 @@ func (a *Addition) resultOf(job *batch.Result) core.Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case job.Code != core.CodeOK:
+	case job.Code != contract.CodeOK:
 		return job.Result
-	case a.code == core.CodeConditionFailed: // the only condition is that the key exists
+	case a.code == contract.CodeConditionFailed: // the only condition is that the key exists
 		return core.Result{Code: a.code, Outcome: core.NotWritten, Guarded: new(core.GuardedValue)}
-	case a.code != core.CodeOK:
+	case a.code != contract.CodeOK:
 		return core.NotExecuted(a.code)
 	}
-	return core.Result{Code: core.CodeOK, Outcome: core.Written, Number: job.Reply.Number}
+	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Number: job.Reply.Number}
 }
 
 // addGuarded executes a core.OpGuardedAdd.
 func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
 	// The requests of a batch serve several callers, so they do not carry the limits of this one.
 	if isLate := q.BeginBy != 0 && e.backend.Mono() > q.BeginBy; isLate {
-		return core.NotExecuted(core.CodeTimeout)
+		return core.NotExecuted(contract.CodeTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -100,7 +101,7 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 		done <- r
 	}
 	if !e.start(job) { //nolint:contextcheck // its requests serve several callers
-		return core.NotExecuted(core.CodeStopped)
+		return core.NotExecuted(contract.CodeStopped)
 	}
 	select {
 	case r := <-done:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -18,11 +19,11 @@ func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Durati
 	atFirstOwner := transactionOf(q, expires)
 	atFirstOwner.Options.FirstOwner = true
 	r := e.backend.Do(ctx, atFirstOwner, timeout)
-	if r.Code == core.CodeWrongClock && r.Outcome == core.NotWritten {
+	if r.Code == contract.CodeWrongClock && r.Outcome == core.NotWritten {
 		// An owner with a wrong clock stays alive, so a retry at any node would reach it again. An inexact count is better than none.
 		r = e.backend.Do(ctx, transactionOf(q, expires), time.Until(deadline))
 	}
-	if r.Code != core.CodeOK {
+	if r.Code != contract.CodeOK {
 		return r
 	}
 	if r.Found != nil {
@@ -34,11 +35,11 @@ func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Durati
 	options := core.Options{Typed: true, R: q.Options.R, Quorum: q.Options.Quorum}
 	read := &core.Request{Op: core.OpGet, Key: q.Key, Context: r.Context, HasContext: true, Options: options}
 	present := e.backend.Do(ctx, read, time.Until(deadline))
-	if present.Code != core.CodeOK && present.Code != core.CodeNotFound {
+	if present.Code != contract.CodeOK && present.Code != contract.CodeNotFound {
 		return core.Result{Code: present.Code, Outcome: core.Unknown}
 	}
 	r.Found = types.SnapshotOf(present.Set, time.Now().UnixNano())
-	if r = withCount(r, 0, expires); r.Code != core.CodeOK {
+	if r = withCount(r, 0, expires); r.Code != contract.CodeOK {
 		r.Outcome = core.Unknown // another write may have replaced the counter after the hit
 	}
 	return r
@@ -59,7 +60,7 @@ func withCount(r core.Result, amount, expires int64) core.Result {
 		text = r.Found.Fields[0].Value
 	}
 	count, code := sum(r.Found.Type, text, amount)
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		return core.NotExecuted(code) // the owner has skipped the steps for the same reason
 	}
 	end := time.Unix(0, cmp.Or(r.Found.Expires, expires))

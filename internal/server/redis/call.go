@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -187,15 +188,15 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 	r.usage.add(&r.result)
 	r.noteDelay()
 	switch {
-	case r.result.Code == core.CodeOverloaded && r.repeat():
+	case r.result.Code == contract.CodeOverloaded && r.repeat():
 		return nil
-	case r.optional && r.result.Code != core.CodeOK:
-	case r.result.Code == core.CodeNotNumber:
+	case r.optional && r.result.Code != contract.CodeOK:
+	case r.result.Code == contract.CodeNotNumber:
 		r.explainNotNumber()
-	case r.result.Code != core.CodeOK && r.result.Code != core.CodeNotFound:
+	case r.result.Code != contract.CodeOK && r.result.Code != contract.CodeNotFound:
 		c.failRequest(r.Op, &r.result)
 	case r.reserve(core.OpGet, rules.DataBytes(r.result.Set)):
-		if r.Op != core.OpGet && r.result.Code == core.CodeOK {
+		if r.Op != core.OpGet && r.result.Code == contract.CodeOK {
 			c.session.wrote(r.Key, r.since, &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
 			c.session.forgetWrite(r.Key.Position())
@@ -234,7 +235,7 @@ func (c *call) reserve(op core.Op, n int64) bool {
 		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", most))
 		return false
 	case !c.tryReserve(n):
-		c.failRequest(op, &core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten})
+		c.failRequest(op, &core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten})
 		return false
 	}
 	return true
@@ -272,11 +273,11 @@ func (c *call) fail(line string) {
 func (c *call) failRequest(op core.Op, r *core.Result) { c.failWith(op, r.Code, failureOf(op, *r)) }
 
 // failWith is failRequest with a given error line.
-func (c *call) failWith(op core.Op, code core.Code, line string) {
+func (c *call) failWith(op core.Op, code contract.Code, line string) {
 	if c.keys > 1 && op.IsWrite() && !c.atomic {
 		line += "; the other keys of the command may have been written"
 	}
-	if code == core.CodeSetTooLarge {
+	if code == contract.CodeSetTooLarge {
 		c.countRefusal(c.command.Name, refusal.TooLarge)
 	}
 	c.noteFailure(code)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
@@ -32,7 +33,7 @@ func ping(c *call, args [][]byte) {
 	case len(args) > 2:
 		c.refuse(syntax.WrongArity("ping"))
 	case !c.session.atSentinelPort && !c.session.server.Backend.Status().Serving:
-		c.refuse(failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady)))
+		c.refuse(failureOf(core.OpGet, core.NotExecuted(contract.CodeNotReady)))
 	case c.session.onlyListens():
 		c.pingOfSubscriber(args)
 	case len(args) == 2:

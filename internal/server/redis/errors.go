@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -31,17 +32,17 @@ func failureOf(op core.Op, r core.Result) string {
 		return "ERR " + r.Code.String() + ": " + message
 	}
 	switch r.Code {
-	case core.CodeWrongType:
+	case contract.CodeWrongType:
 		return syntax.ErrWrongType
-	case core.CodeNotReady:
+	case contract.CodeNotReady:
 		return "LOADING " + message
-	case core.CodeQuorum:
+	case contract.CodeQuorum:
 		return "CLUSTERDOWN quorum: " + message
-	case core.CodeNoMajority:
+	case contract.CodeNoMajority:
 		return "CLUSTERDOWN " + message
-	case core.CodeOverloaded, core.CodeStopped, core.CodeWrongClock, core.CodeStale:
+	case contract.CodeOverloaded, contract.CodeStopped, contract.CodeWrongClock, contract.CodeStale:
 		return "TRYAGAIN " + message
-	case core.CodeStorageFull:
+	case contract.CodeStorageFull:
 		return "OOM " + message
 	default:
 		return "ERR " + r.Code.String() + ": " + message
@@ -50,7 +51,7 @@ func failureOf(op core.Op, r core.Result) string {
 
 // failureOfJob is failureOf for a job of package batch. A timeout blames the owners only if they have caused it.
 func failureOfJob(op core.Op, r *batch.Result) string {
-	if r.Code != core.CodeTimeout || r.Delay == batch.Owners {
+	if r.Code != contract.CodeTimeout || r.Delay == batch.Owners {
 		return failureOf(op, r.Result)
 	}
 	line := "ERR timeout: the command and the earlier ones for its key have taken too long"
@@ -70,11 +71,11 @@ func refusalOf(err error) string {
 		return "ERR " + err.Error()
 	}
 	switch refused.Code {
-	case core.CodeUnauthenticated:
+	case contract.CodeUnauthenticated:
 		return errNoAuth
-	case core.CodeForbidden:
+	case contract.CodeForbidden:
 		return "NOPERM " + refused.Message
-	case core.CodeOverloaded:
+	case contract.CodeOverloaded:
 		return "TRYAGAIN " + refused.Message
 	default:
 		return "ERR " + refused.Message

@@ -7,6 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -166,7 +167,7 @@ func (t *session) allows(need users.Need, keys string) error {
 		t.beforeWait()
 	}
 	err := rules.CheckAccess(t.ctx, t.access, need, keys)
-	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeUnauthenticated {
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == contract.CodeUnauthenticated {
 		t.in.stranger = true // the user was removed
 	} else if err == nil {
 		t.in.stranger = false

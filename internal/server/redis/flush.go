@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -50,7 +51,7 @@ func (c *call) awaitFlush() {
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
 	} else {
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
-		c.failWith(core.OpGuardedList, core.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
+		c.failWith(core.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {
 		c.session.wroteGuarded(&core.Result{Acknowledged: int(copies)})
@@ -126,7 +127,7 @@ func (c *call) flush(ctx context.Context, backend rules.Backend) error {
 			pause = max(flushIdlePause, time.Since(began))
 		}
 		if time.Since(progressed) > flushSpaceWait {
-			return core.CodeStorageFull.Info().Err
+			return contract.CodeStorageFull.Info().Err
 		}
 		if err := c.pauseFlush(pause); err != nil {
 			return err
@@ -181,7 +182,7 @@ func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []b
 	q.Connection = c.connection()
 	q.Background = true
 	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
-	if r.Code == core.CodeOK {
+	if r.Code == contract.CodeOK {
 		s.flushes[c.database].copies.Store(int64(max(1, r.Acknowledged)))
 	}
 	return r
@@ -193,13 +194,13 @@ func (c *call) retryForFlush(pass *flushPass, request func() (core.Result, error
 	for try := 1; ; try++ {
 		r, err := request()
 		switch {
-		case err != nil || r.Code == core.CodeOK:
+		case err != nil || r.Code == contract.CodeOK:
 			return err == nil, err
-		case r.Code == core.CodeStorageFull:
+		case r.Code == contract.CodeStorageFull:
 			// Each full owner promises only a few deletes a second. In a flood of them, no majority would promise the same one.
 			pass.lacksSpace.Store(true)
 			return false, c.pauseFlush(flushPause)
-		case try == flushTries || r.Code == core.CodeStopped:
+		case try == flushTries || r.Code == contract.CodeStopped:
 			return false, r.Code.Info().Err
 		}
 		if err := c.pauseFlush(flushPause); err != nil {
@@ -214,6 +215,6 @@ func (c *call) pauseFlush(d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	case <-c.session.server.stopped:
-		return core.CodeStopped.Info().Err
+		return contract.CodeStopped.Info().Err
 	}
 }

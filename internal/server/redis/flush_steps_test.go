@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -39,11 +40,11 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		b.send("FLUSHDB")
 		for _, name := range []string{"first", "second"} {
 			key := core.NewGuardedKey(2, core.NewKey(name))
-			b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key}})
-			b.answer(list, core.Result{Code: core.CodeTimeout}) // this ends the page
-			b.answer("guarded_write "+name, core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}})
+			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key}})
+			b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page
+			b.answer("guarded_write "+name, core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}})
 		}
-		b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
+		b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
 		b.wantReply("+OK")
 	})
 }
@@ -55,13 +56,13 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	const list = "guarded_list "
-	deleted := core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
+	deleted := core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
 	withStepper(t, func(b *stepper) {
 		page := func(name string, isLast bool, result core.Result) {
 			key := core.NewGuardedKey(2, core.NewKey(name))
-			b.answer(list, core.Result{Code: core.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
+			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
 			if !isLast {
-				b.answer(list, core.Result{Code: core.CodeTimeout}) // this ends the page
+				b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page
 			}
 			b.answer("guarded_write "+name, result)
 		}
@@ -69,7 +70,7 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 		b.server.Backend = withLayout{b, layout}
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
-		page("small", false, core.Result{Code: core.CodeStorageFull})
+		page("small", false, core.Result{Code: contract.CodeStorageFull})
 		b.wantWaiting(0)
 		time.Sleep(flushPause) // in the bubble
 		page("large", true, deleted)
@@ -127,11 +128,11 @@ func TestCloseEndsThePauseOfFlush(t *testing.T) {
 		b.server.Backend = withLayout{b, layout}
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
-		b.answer("guarded_list ", core.Result{Code: core.CodeTimeout})
+		b.answer("guarded_list ", core.Result{Code: contract.CodeTimeout})
 		b.wantWaiting(0) // the pause has begun
 		began := time.Now()
 		b.server.Close()
-		b.wantReply(fmt.Sprintf("-ERR FLUSHDB has not deleted all keys (%v); send it again", core.CodeStopped.Info().Err))
+		b.wantReply(fmt.Sprintf("-ERR FLUSHDB has not deleted all keys (%v); send it again", contract.CodeStopped.Info().Err))
 		if took := time.Since(began); took > 0 {
 			b.t.Errorf("FLUSHDB has gone on for %v", took)
 		}

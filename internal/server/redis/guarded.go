@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -132,7 +133,7 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 		j.Extend(unread) // one key always fits
 	}
 	c.addJob(j, func(r batch.Result) {
-		if r.Code != core.CodeOK {
+		if r.Code != contract.CodeOK {
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
 			then(r.Reply)

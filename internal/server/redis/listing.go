@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -50,7 +51,7 @@ func (c *call) list(pattern []byte, read func(*listing)) {
 func (c *call) inBackground(work func()) {
 	t := c.session
 	if !t.server.lists.TryAcquire(1) {
-		c.fail(failureOf(core.OpList, core.Result{Code: core.CodeOverloaded}))
+		c.fail(failureOf(core.OpList, core.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	c.running.Add(1)
@@ -72,7 +73,7 @@ func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	switch {
 	case err != nil:
 		l.call.fail(refusalOf(err))
-	case result.Code != core.CodeOK:
+	case result.Code != contract.CodeOK:
 		l.call.failRequest(q.Op(), &result)
 	default:
 		return page, true

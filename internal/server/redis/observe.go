@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -35,7 +36,7 @@ type observed struct {
 	counted bool          // it has counted for a key
 	bytes   int           // of the values of all its keys
 	slowest core.Measured // among its requests and jobs
-	code    core.Code     // of the first one that has failed, or 0
+	code    contract.Code // of the first one that has failed, or 0
 }
 
 // usage is what the work on one key has cost.
@@ -162,7 +163,7 @@ func (c *call) countJob(j *batch.Job) {
 }
 
 // noteFailure keeps the code of the call's first failure.
-func (c *call) noteFailure(code core.Code) {
+func (c *call) noteFailure(code contract.Code) {
 	c.session.mu.Lock()
 	c.observed.code = cmp.Or(c.observed.code, code)
 	c.session.mu.Unlock()
@@ -189,7 +190,7 @@ func (c *call) endObserving() {
 	}
 	slow := top.Request{
 		Sender: o.sender, Operation: strings.ToUpper(c.command.Name), Target: top.Target{Space: c.database, Name: c.key.Bytes()},
-		Bytes: o.bytes, Code: cmp.Or(o.code, core.CodeOK), Measured: o.slowest,
+		Bytes: o.bytes, Code: cmp.Or(o.code, contract.CodeOK), Measured: o.slowest,
 	}
 	slow.Took = o.took
 	if isScript && !o.counted { // it has not asked the runtime for anything

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -48,14 +49,14 @@ func (s *faultyStore) do(q *core.Request, _ time.Duration) core.Result {
 	}
 	switch s.draw(6) {
 	case 0:
-		return core.NotExecuted(core.CodeOverloaded)
+		return core.NotExecuted(contract.CodeOverloaded)
 	case 1:
-		return core.NotExecuted(core.CodeNoMajority)
+		return core.NotExecuted(contract.CodeNoMajority)
 	case 2:
-		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	case 3:
 		s.execute(q, false)
-		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
 	}
 	return s.execute(q, true)
 }
@@ -71,9 +72,9 @@ func (s *faultyStore) execute(q *core.Request, overtaken bool) core.Result {
 	stored := s.values[key]
 	switch {
 	case q.Op == core.OpGuardedGet, step.CleansUp():
-		return core.Result{Code: core.CodeOK, Outcome: core.NotWritten, Guarded: &stored}
+		return core.Result{Code: contract.CodeOK, Outcome: core.NotWritten, Guarded: &stored}
 	case step == nil && !write.Holds(&stored), step != nil && step.Stamp != stored.Stamp:
-		return core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &stored}
+		return core.Result{Code: contract.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &stored}
 	case step == nil:
 		s.store(map[string]core.GuardedValue{key: write.Value})
 	case step.Writes:
@@ -85,7 +86,7 @@ func (s *faultyStore) execute(q *core.Request, overtaken bool) core.Result {
 	if step.Is(core.CommitStep) {
 		s.store(s.held[step.ID])
 	}
-	return core.Result{Code: core.CodeOK, Outcome: core.Written, Guarded: new(s.values[key])}
+	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: new(s.values[key])}
 }
 
 func (s *faultyStore) store(values map[string]core.GuardedValue) {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
@@ -17,7 +18,7 @@ func (b *stepper) runInRounds(commands ...string) (rounds []string) {
 	for synctest.Wait(); len(b.waiting) > 0; synctest.Wait() {
 		var keys []string
 		for range len(b.waiting) {
-			request := b.answerNext(core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{}})
+			request := b.answerNext(core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{}})
 			keys = append(keys, request[strings.LastIndex(request, " ")+1:])
 		}
 		slices.Sort(keys)

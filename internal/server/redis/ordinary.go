@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -70,10 +71,10 @@ func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Re
 	began := time.Now()
 	c.addJob(&batch.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r batch.Result) {
 		switch {
-		case r.Code == core.CodeRefused && r.Outcome == core.NotWritten:
+		case r.Code == contract.CodeRefused && r.Outcome == core.NotWritten:
 			c.failAndCount(refusal.Limit, fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
 				"nothing was written, so send fewer commands at a time", types.MaxWork))
-		case r.Code != core.CodeOK:
+		case r.Code != contract.CodeOK:
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		case r.Outcome == core.Written && !cmd.ReadOnly:
 			c.session.wrote(c.key, began, &r.Result)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -25,9 +26,9 @@ type recorder struct {
 	mu       sync.Mutex // guards the fields below
 	stored   map[string]version.Siblings
 	requests int
-	without  []string  // such requests, as "get k"
-	contexts int       // requests with a context
-	next     core.Code // of the next request, if it fails
+	without  []string      // such requests, as "get k"
+	contexts int           // requests with a context
+	next     contract.Code // of the next request, if it fails
 }
 
 func (*recorder) Process() {}
@@ -63,7 +64,7 @@ func (b *recorder) execute(q *core.Request) core.Result {
 		set, _ = set.Put(set.Clock, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, version.Write{Data: []byte("1")})
 		b.stored[key] = set
 	}
-	return core.Result{Code: core.CodeOK, Set: set, Context: set.Clock, Acknowledged: 1, Required: 1}
+	return core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 1, Required: 1}
 }
 
 // recorded is a connection to a server with a recorder.
@@ -132,13 +133,13 @@ func TestCommandsCarryWritesOfTheirConnection(t *testing.T) {
 func TestRepeatedRequestsCarryWrites(t *testing.T) {
 	withRecorder(t, func(c *recorded) {
 		c.want("", "SET k 1")
-		c.next = core.CodeOverloaded
+		c.next = contract.CodeOverloaded
 		c.want("", "GET k", "GET k")
 		if c.requests != 3 {
 			t.Errorf("%d requests; want 3, because one is repeated", c.requests)
 		}
 		for _, failing := range []string{"GET k", "SET k 2"} {
-			c.next = core.CodeStale
+			c.next = contract.CodeStale
 			c.want("", failing)
 			c.want("", "GET k")
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -22,9 +23,9 @@ type busy struct {
 func (*busy) Process() {}
 
 func (b *busy) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
-	r := core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}
+	r := core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}
 	if b.refusals.Add(-1) >= 0 {
-		r = core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}
+		r = core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}
 	}
 	go func() {
 		if f := to.Take(&core.Reply{Request: q, Result: r}); f != nil {

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -43,7 +44,7 @@ func (o *keyOrder) followsDiscarded(j *orderedJob) bool {
 
 // keepForRerun reports whether a job that the runner has ended will run again. If it needs too many keys, r gets that error.
 func (o *keyOrder) keepForRerun(j *orderedJob, r *batch.Result) bool {
-	if r.Code != core.CodeOK || r.Reply.Kind != onekey.KindDiscarded {
+	if r.Code != contract.CodeOK || r.Reply.Kind != onekey.KindDiscarded {
 		return false
 	}
 	unread := r.Reply.UnreadKeys()
@@ -51,7 +52,7 @@ func (o *keyOrder) keepForRerun(j *orderedJob, r *batch.Result) bool {
 		// All runs share one timeout, or a script that finds one further key in each run could go on for minutes.
 		j.Spent = j.Measure().Took
 		if line := j.Extend(unread); line != "" {
-			*r = batch.Result{Reply: onekey.Abort(line), Result: core.NotExecuted(core.CodeOK)}
+			*r = batch.Result{Reply: onekey.Abort(line), Result: core.NotExecuted(contract.CodeOK)}
 			return false
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -18,7 +19,7 @@ func TestSlowlog(t *testing.T) {
 	from := top.NewSender(top.Client{Interface: top.Redis, Address: "10.0.0.7:4711", User: "bob", Name: "worker"})
 	for _, key := range []string{"cart/1", "session/1"} {
 		testaccess.Service(n).Parts().Top.KeepIfSlow(&top.Request{
-			Sender: from, Operation: "SET", Target: top.Target{Name: []byte(key)}, Code: core.CodeOK,
+			Sender: from, Operation: "SET", Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK,
 			Measured: core.Measured{Took: 12345 * time.Microsecond, Cause: core.CauseDisk},
 		})
 	}

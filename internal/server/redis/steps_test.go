@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -138,7 +139,7 @@ func testStamp() types.Stamp {
 // withValue returns a result with a value.
 func withValue(value string, expires int64) core.Result {
 	set, _ := version.Siblings{}.Put(version.Clock{}, testStamp().Actor, version.Write{Data: []byte(value), Expires: expires})
-	return core.Result{Code: core.CodeOK, Set: set, Number: 1}
+	return core.Result{Code: contract.CodeOK, Set: set, Number: 1}
 }
 
 // withLargeMap returns a result with a map that has an expiry, and is too large for one update.
@@ -149,7 +150,7 @@ func withLargeMap() core.Result {
 	}}
 	filled, _ := fill.Apply(version.Siblings{}, testStamp())
 	expiring, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, testStamp())
-	return core.Result{Code: core.CodeOK, Set: expiring.Set}
+	return core.Result{Code: contract.CodeOK, Set: expiring.Set}
 }
 
 // RENAME makes one request at a time, deletes the old key last, and makes none after one has failed.
@@ -166,13 +167,13 @@ func TestRenameDeletesLast(t *testing.T) {
 				b.send("RENAME old new")
 				b.answer("get old", test.old)
 				for _, step := range test.steps[:succeeding] {
-					b.answer(step, core.Result{Code: core.CodeOK})
+					b.answer(step, core.Result{Code: contract.CodeOK})
 				}
 				if succeeding == len(test.steps) {
 					b.wantReply("+OK")
 					continue
 				}
-				b.answer(test.steps[succeeding], core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
+				b.answer(test.steps[succeeding], core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
 				b.wantReply("-ERR timeout")
 			}
 		}
@@ -182,7 +183,7 @@ func TestRenameDeletesLast(t *testing.T) {
 // Another client changes the key between the read and the write of a command.
 func TestRepliesComeFromTheWrite(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		gone, unknown := core.Result{Code: core.CodeOK}, core.Result{Code: core.CodeOK, Number: 1}
+		gone, unknown := core.Result{Code: contract.CodeOK}, core.Result{Code: contract.CodeOK, Number: 1}
 		for _, test := range []struct {
 			command, write string
 			result         core.Result
@@ -210,7 +211,7 @@ func TestRepliesComeFromTheWrite(t *testing.T) {
 // The coordinator reads the key for these commands, so they need one request.
 func TestDelAndExpireDoNotRead(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		missing := core.Result{Code: core.CodeNotFound, Outcome: core.NotWritten}
+		missing := core.Result{Code: contract.CodeNotFound, Outcome: core.NotWritten}
 		for command, request := range map[string]string{"DEL k": "delete k", "EXPIRE k 100": "update k"} {
 			b.send(command)
 			b.answer(request, withValue("old", 0))
@@ -231,11 +232,11 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 			if held, want := b.server.memory.Held(), int64(maxKeysAtOnce*len("0001v")); held != want {
 				t.Fatalf("%d bytes are reserved; want %d", held, want)
 			}
-			b.answerNext(core.Result{Code: core.CodeOK})
+			b.answerNext(core.Result{Code: contract.CodeOK})
 		}
 		b.wantWaiting(maxKeysAtOnce)
 		for range maxKeysAtOnce {
-			b.answerNext(core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten})
+			b.answerNext(core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten})
 		}
 		b.wantReply("-CLUSTERDOWN")
 	})
@@ -245,7 +246,7 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 // missing key.
 func TestDeleteOfExpiredKey(t *testing.T) {
 	expired := withValue("v", 1)
-	missing := core.Result{Code: core.CodeNotFound, Set: expiry.ReadAt(expired.Set, 2)}
+	missing := core.Result{Code: contract.CodeNotFound, Set: expiry.ReadAt(expired.Set, 2)}
 	for command, reply := range map[string]string{"DEL k": ":0", "EXPIRE k -1": ":0", "GETDEL k": "$-1", "GETEX k EXAT 1": "$-1"} {
 		withStepper(t, func(b *stepper) {
 			b.send(command)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
@@ -245,7 +246,7 @@ func (t *session) hasLostRights(ctx context.Context) bool {
 		for _, name := range t.server.broker.Names(t, kind) {
 			need, keys := t.rightFor(kind, name)
 			if refused, ok := errors.AsType[*rules.Refused](rules.CheckAccess(ctx, r.access, need, keys)); ok {
-				return refused.Code != core.CodeOverloaded
+				return refused.Code != contract.CodeOverloaded
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package redis
 import (
 	"errors"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -19,7 +19,7 @@ func (c *call) failAndCount(why refusal.Reason, line string) {
 
 // failInvalid fails a call whose request has not passed the checks of package rules.
 func (c *call) failInvalid(err error) {
-	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeTooLarge {
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == contract.CodeTooLarge {
 		c.countRefusal(c.command.Name, refusal.TooLarge)
 	}
 	c.fail(refusalOf(err))

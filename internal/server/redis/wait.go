@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -71,7 +72,7 @@ func wait(c *call, args [][]byte) {
 		copies = replicas // no write can be missing anywhere
 	}
 	c.reply = func(c *call, w *writer) {
-		if c.first.result.Code == core.CodeOK {
+		if c.first.result.Code == contract.CodeOK {
 			copies = c.first.result.Acknowledged
 		}
 		w.integer(int64(max(0, copies-1)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -81,7 +82,7 @@ func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.
 		Op: core.OpList, Range: &span, Options: core.Options{ForWrite: !w.DryRun},
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return &core.Page{Through: after}, nil
 	}
 	return result.Page, result.UnconfirmedItems

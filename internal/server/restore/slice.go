@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -40,7 +41,7 @@ func (w *Writer) writeSlice(ctx context.Context, targets []target) (left []targe
 	}
 	q.Key = q.Slice[0].Key
 	result := w.Backend.Do(ctx, q, sliceTimeout)
-	if result.Code == core.CodeOK {
+	if result.Code == contract.CodeOK {
 		return left, false
 	}
 	if result.Page != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -24,7 +25,7 @@ func (b slowBackend) Status() core.ClusterStatus {
 
 func (slowBackend) Do(context.Context, *core.Request, time.Duration) core.Result {
 	time.Sleep(time.Second)
-	return core.Result{Code: core.CodeOK}
+	return core.Result{Code: contract.CodeOK}
 }
 
 func TestKeysTakeTurnsOnlyUnderClientLoad(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -72,7 +73,7 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 		all.Go(func() {
 			for r := range next {
 				f, err := w.restoreInTurn(ctx, r)
-				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
+				for err != nil && err.Code == contract.CodeOverloaded && pause(ctx, overloadPause) {
 					f, err = w.restoreInTurn(ctx, target{Record: r.Record, minted: r.minted})
 				}
 				mu.Lock()
@@ -165,7 +166,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 		options := core.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
 		get := &core.Request{Op: core.OpGet, Key: r.Key, Background: true, Options: options}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
-		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
+		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
 		}
 		stored, r.unconfirmed = &found.Set, found.Unconfirmed
@@ -181,7 +182,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	}
 	writes, err := writesOf(r.Record, values, stored.Clock)
 	if err != nil {
-		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
+		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: err.Error()}
 	}
 	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, core.NotMinted(), writes)
 	return w.writeKey(ctx, r.Key, siblings, stored.Clock)
@@ -200,7 +201,7 @@ func (w *Writer) confirm(ctx context.Context, key core.Key, found version.Clock)
 func (w *Writer) writeKey(ctx context.Context, key core.Key, siblings version.Siblings, replaced version.Clock) (fate, *rules.Refused) {
 	restore, err := core.NewRestore(siblings)
 	if err != nil {
-		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
+		return 0, &rules.Refused{Code: contract.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(contract.CodeRefused))}
 	}
 	put := &core.Request{
 		Op: core.OpRestore, Key: key, Restore: restore, Context: replaced, HasContext: true,
@@ -223,12 +224,12 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 	case len(value.Data) > limit:
 		return 0, w.tooLarge(len(value.Data))
 	case r.Digest > core.MaxRestoredVersion:
-		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
+		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
 	}
 	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
 		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database}}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
-		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
+		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGuardedGet, found)}
 		}
 		stored = found.Guarded
@@ -250,9 +251,9 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 func fateOf(op core.Op, result core.Result) (fate, *rules.Refused) {
 	f := written
 	switch {
-	case result.Code == core.CodeOK:
+	case result.Code == contract.CodeOK:
 		return written, nil
-	case result.Code == core.CodeConditionFailed:
+	case result.Code == contract.CodeConditionFailed:
 		return present, nil
 	case result.Outcome == core.Unknown:
 		f = unknown
@@ -269,7 +270,7 @@ func differs(r *backup.Record, stored *version.Siblings, now int64) bool {
 // checkValues returns an error for values that clients could not write either.
 func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 	if len(values) > id.MaxSiblings {
-		return &rules.Refused{Code: core.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
+		return &rules.Refused{Code: contract.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
 	}
 	for i := range values {
 		if values[i].Type == types.None && len(values[i].Data) > w.Limits.MaxValueBytes {
@@ -281,7 +282,7 @@ func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 
 // tooLarge returns the error for a value above the node's limit.
 func (w *Writer) tooLarge(size int) *rules.Refused {
-	return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", size, w.Limits.MaxValueBytes)}
+	return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", size, w.Limits.MaxValueBytes)}
 }
 
 // sameValues reports whether two lists have the same values, in any order.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -15,7 +16,7 @@ import (
 type loneCopy struct {
 	rules.Backend
 	set           version.Siblings
-	code          core.Code
+	code          contract.Code
 	confirmations int
 }
 
@@ -23,7 +24,7 @@ func (*loneCopy) Status() (s core.ClusterStatus) { return s }
 
 func (b *loneCopy) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
 	if q.Op == core.OpGet {
-		return core.Result{Code: core.CodeOK, Set: b.set, Context: b.set.Clock, Unconfirmed: q.Options.ForWrite}
+		return core.Result{Code: contract.CodeOK, Set: b.set, Context: b.set.Clock, Unconfirmed: q.Options.ForWrite}
 	}
 	if q.Update.IsTransaction() && q.Context.Equal(b.set.Clock) {
 		b.confirmations++
@@ -38,10 +39,10 @@ func TestKeyIsPresentOnlyOnWNodes(t *testing.T) {
 	record := backup.RecordOf(key, set, 0)
 	items := []core.Item{{Key: key, Set: set.Shape()}}
 	for name, r := range map[string]target{"read": {Record: &record}, "listed": targetsOf([]backup.Record{record}, items, items)[0]} {
-		for _, code := range []core.Code{core.CodeOK, core.CodeQuorum} {
+		for _, code := range []contract.Code{contract.CodeOK, contract.CodeQuorum} {
 			b := &loneCopy{set: set, code: code}
 			f, err := (&Writer{Backend: b, Limits: rules.Limits{MaxValueBytes: 1}}).restoreKey(t.Context(), r)
-			if isPresent := f == present && err == nil; b.confirmations != 1 || isPresent != (code == core.CodeOK) {
+			if isPresent := f == present && err == nil; b.confirmations != 1 || isPresent != (code == contract.CodeOK) {
 				t.Errorf("%s: after %d confirmations with %v, the key has the fate %d and the error %v", name, b.confirmations, code, f, err)
 			}
 		}

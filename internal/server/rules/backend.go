@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -17,7 +18,7 @@ type Backend interface {
 	// timeout at the moment, and counts the request as refused. CodeOK means that it would accept the
 	// request. The server calls it before it reads a body, so that the client of a refused
 	// request need not send one.
-	Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) core.Code
+	Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) contract.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
 }

@@ -3,13 +3,14 @@ package rules
 import (
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // OpenBreakers returns the owners of a key for which the backend's circuit breaker is not closed, if a request for this
 // key has failed with too few votes. For other codes it returns nothing.
-func OpenBreakers(b Backend, key core.Key, code core.Code) (owners []string) {
-	if code != core.CodeQuorum && code != core.CodeTimeout {
+func OpenBreakers(b Backend, key core.Key, code contract.Code) (owners []string) {
+	if code != contract.CodeQuorum && code != contract.CodeTimeout {
 		return nil
 	}
 	st := b.Status()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -103,7 +104,7 @@ func ExplainChange(r *core.Reply) string {
 	if r.Detail != "" {
 		return r.Detail
 	}
-	if r.Result.Code == core.CodeTimeout {
+	if r.Result.Code == contract.CodeTimeout {
 		return "the nodes have not agreed in time; the change may still take effect, so repeat the request"
 	}
 	return r.Result.Code.Info().Message

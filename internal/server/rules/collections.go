@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 )
@@ -22,7 +23,7 @@ func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch)
 		return
 	}
 	q.Options, q.Range.After, q.List.Collections = w.query.Options, s.after, true
-	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 		return
 	}
 	page := s.result.Page
@@ -52,7 +53,7 @@ func (w *walk) search(ctx context.Context, rows core.RowRange, s *stretch) bool 
 	for most := firstSearchRows; ; most = min(2*most, core.MaxRangeRows) {
 		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: most}}
 		q := &core.Request{Op: core.OpRange, List: list, Options: forRanges(w.query.Options)}
-		if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+		if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 			return false
 		}
 		page := s.result.Page

@@ -41,7 +41,7 @@ func (b *rowLister) Do(_ context.Context, q *core.Request, _ time.Duration) core
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.asked++; b.asked == b.fails {
-		return core.NotExecuted(core.CodeQuorum)
+		return core.NotExecuted(contract.CodeQuorum)
 	}
 	page := &core.Page{Done: true}
 	for i, it := range b.items {
@@ -56,7 +56,7 @@ func (b *rowLister) Do(_ context.Context, q *core.Request, _ time.Duration) core
 		}
 	}
 	b.read += len(page.Items)
-	return core.Result{Code: core.CodeOK, Page: page}
+	return core.Result{Code: contract.CodeOK, Page: page}
 }
 
 // lists reports whether a list or a range asks for an item.
@@ -80,7 +80,7 @@ func (b *rowLister) names(t *testing.T, limit int) (names []string) {
 		if err != nil || limit > 0 && len(page.Keys) > limit {
 			t.Fatalf("the page has %q, %v", page.Keys, err)
 		}
-		if r.Code != core.CodeOK {
+		if r.Code != contract.CodeOK {
 			continue
 		}
 		names = append(names, contract.Strings(page.Keys)...)
@@ -148,7 +148,7 @@ func TestSweeps(t *testing.T) {
 				switch s, r, err := run(t.Context(), b, l, q); {
 				case err != nil:
 					t.Fatal(err)
-				case r.Code != core.CodeOK:
+				case r.Code != contract.CodeOK:
 					failure = r.Outcome
 				case s.Cursor == "":
 					return rows + s.Rows, calls + 1, failure

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 )
@@ -33,7 +34,7 @@ func (b confirmingBackend) Do(ctx context.Context, q *core.Request, timeout time
 	began := time.Now()
 	q.Options.Quorum = b.options.Quorum // forRanges may have changed it
 	result := b.Backend.Do(ctx, q, timeout)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return result
 	}
 	var writes []*core.Request
@@ -44,7 +45,7 @@ func (b confirmingBackend) Do(ctx context.Context, q *core.Request, timeout time
 			writes = append(writes, confirmation)
 		}
 	}
-	if written := writeAll(ctx, b.Backend, writes, timeout-time.Since(began)); written.Code != core.CodeOK {
+	if written := writeAll(ctx, b.Backend, writes, timeout-time.Since(began)); written.Code != contract.CodeOK {
 		return written
 	}
 	return result
@@ -59,9 +60,9 @@ func writeAll(ctx context.Context, b Backend, writes []*core.Request, timeout ti
 			running.Go(func() { results[i] = b.Do(ctx, q, timeout) })
 		}
 		running.Wait()
-		if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Code != core.CodeOK }); i >= 0 {
+		if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Code != contract.CodeOK }); i >= 0 {
 			return results[i]
 		}
 	}
-	return core.Result{Code: core.CodeOK}
+	return core.Result{Code: contract.CodeOK}
 }

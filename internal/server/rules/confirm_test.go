@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // unconfirmedRows is a rowLister whose rows are all on fewer than W nodes. Each confirmation ends with a code.
 type unconfirmedRows struct {
 	*rowLister
-	code      core.Code
+	code      contract.Code
 	confirmed []string // sort keys
 }
 
@@ -32,7 +33,7 @@ func (b *unconfirmedRows) Do(ctx context.Context, q *core.Request, timeout time.
 
 // An earlier call has failed after one node had stored the deletes of two rows.
 func TestDeleteRowsConfirmsEarlierDeletes(t *testing.T) {
-	for code, rows := range map[core.Code]int{core.CodeOK: 1, core.CodeQuorum: 0} {
+	for code, rows := range map[contract.Code]int{contract.CodeOK: 1, contract.CodeQuorum: 0} {
 		b := &unconfirmedRows{rowLister: newRowLister(t, map[string]string{"c": "-x-"}), code: code}
 		q := RangeQuery{Collection: "c", Options: core.Options{W: 3}}
 		limits := Limits{Timeout: time.Minute, Replicas: func() int { return 3 }, Partitions: func() int { return 2 }}

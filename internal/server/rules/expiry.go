@@ -42,7 +42,7 @@ type Expiry struct {
 // ExpiryOf returns what a request of ReadExpiry or SetExpiry has found. Its code is CodeOK or CodeNotFound.
 func ExpiryOf(op core.Op, r *core.Result, now time.Time) (e Expiry) {
 	switch {
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 	case op.IsWrite():
 		e.Exists = op == core.OpGuardedWrite || r.Number > 0
 	case op == core.OpGuardedGet:

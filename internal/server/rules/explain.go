@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -17,7 +18,7 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 	if op.IsGuarded() {
 		return explainGuarded(op, r, ifUnknown)
 	}
-	if r.Code == core.CodeSetTooLarge && (op == core.OpUpdate || op == core.OpRestore) {
+	if r.Code == contract.CodeSetTooLarge && (op == core.OpUpdate || op == core.OpRestore) {
 		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
 			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
 	}
@@ -43,18 +44,18 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
 	message := r.Code.Info().Message
 	switch r.Code {
-	case core.CodeTimeout:
+	case contract.CodeTimeout:
 		message = "a majority of the owners has not answered in time{outcome}"
 		if r.Contended {
 			message = "the request timed out waiting for transactions or other writes to the key{outcome}"
 		}
-	case core.CodeQuorum:
-		message = core.CodeNoMajority.Info().Message
-	case core.CodeStorageFull:
+	case contract.CodeQuorum:
+		message = contract.CodeNoMajority.Info().Message
+	case contract.CodeStorageFull:
 		message = "too few owners of the guarded key have space{outcome}"
-	case core.CodeWrongType:
+	case contract.CodeWrongType:
 		message = "the guarded key is a set or a map, which only Redis clients can read"
-	case core.CodeConditionFailed:
+	case contract.CodeConditionFailed:
 		message = explainCondition(r.Guarded) + outcomeText(op, core.NotWritten, "")
 	default:
 		if r.Outcome == core.Unknown && !strings.Contains(message, "{outcome}") {

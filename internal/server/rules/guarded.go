@@ -48,8 +48,8 @@ func IsReadable(v *core.GuardedValue) bool { return v.Type == types.None || v.Ty
 // AsValue returns the result of a request as clients other than those for Redis get it: a read of a guarded set or map
 // has CodeWrongType.
 func AsValue(q *core.Request, r core.Result) core.Result {
-	if q.Op == core.OpGuardedGet && !q.Options.OnlyExpiry && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
-		r.Code = core.CodeWrongType
+	if q.Op == core.OpGuardedGet && !q.Options.OnlyExpiry && r.Code == contract.CodeOK && !IsReadable(r.Guarded) {
+		r.Code = contract.CodeWrongType
 	}
 	return r
 }

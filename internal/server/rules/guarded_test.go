@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -35,7 +36,7 @@ func (b *guardedLister) Do(_ context.Context, q *core.Request, _ time.Duration) 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.rng.IntN(5) == 0 {
-		return core.Result{Code: core.CodeNoMajority}
+		return core.Result{Code: contract.CodeNoMajority}
 	}
 	left := min(q.List.Bounded().Limit.Keys, 1+b.rng.IntN(b.widest))
 	page := &core.GuardedPage{Done: true}
@@ -45,14 +46,14 @@ func (b *guardedLister) Do(_ context.Context, q *core.Request, _ time.Duration) 
 			continue
 		case left == 0:
 			page.Done = false
-			return core.Result{Code: core.CodeOK, GuardedPage: page}
+			return core.Result{Code: contract.CodeOK, GuardedPage: page}
 		case key.Database() == q.Guarded.Database && bytes.HasPrefix(key.Bytes(), q.List.Prefix):
 			page.Items = append(page.Items, core.GuardedItem{Key: key})
 		}
 		page.Through = key
 		left--
 	}
-	return core.Result{Code: core.CodeOK, GuardedPage: page}
+	return core.Result{Code: contract.CodeOK, GuardedPage: page}
 }
 
 // list returns the sorted keys of all pages, and the keys in their cursors.
@@ -63,7 +64,7 @@ func (b *guardedLister) list(t *testing.T, q KeysQuery) (keys, inCursors []strin
 		if err != nil {
 			t.Fatal(err)
 		}
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			continue
 		}
 		for _, key := range page.Keys {
@@ -114,15 +115,15 @@ func TestCursorBelongsToItsDatabase(t *testing.T) {
 }
 
 func TestExplainGuarded(t *testing.T) {
-	for code := core.CodeNotFound; code < core.Codes; code++ {
+	for code := contract.CodeNotFound; code < contract.Codes; code++ {
 		text := Explain(core.OpGuardedWrite, core.Result{Code: code, Outcome: core.Unknown})
 		advises := strings.Contains(text, "the outcome is unknown: read the key")
-		certain := code == core.CodeConditionFailed || code == core.CodeWrongType
+		certain := code == contract.CodeConditionFailed || code == contract.CodeWrongType
 		if advises == certain || strings.ContainsAny(text, "{}") || strings.Contains(text, "idempotency") || strings.Contains(text, "replicas") {
 			t.Errorf("%v: %s", code, text)
 		}
 	}
-	lost := core.Result{Code: core.CodeConditionFailed, Guarded: &core.GuardedValue{Type: types.Value, Version: 42}}
+	lost := core.Result{Code: contract.CodeConditionFailed, Guarded: &core.GuardedValue{Type: types.Value, Version: 42}}
 	if text := Explain(core.OpGuardedWrite, lost); !strings.Contains(text, "version 42") {
 		t.Errorf("a lost condition: %s", text)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -110,7 +111,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	st := b.Status()
 	l := st.Layouts.Reading()
 	if l == nil {
-		return KeysPage{}, core.Result{Code: core.CodeNotReady}, nil
+		return KeysPage{}, core.Result{Code: contract.CodeNotReady}, nil
 	}
 	at, err := parseCursor(&q, l)
 	if err != nil {
@@ -228,7 +229,7 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 		ahead = ahead[1:]
 		w.add(&out, &s)
 		if !s.done {
-			if s.result.Code != core.CodeOK && read == 0 && s.equal(from.mark) {
+			if s.result.Code != contract.CodeOK && read == 0 && s.equal(from.mark) {
 				return KeysPage{}, s.result // nothing was read
 			}
 			at.mark = s.mark
@@ -242,7 +243,7 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 		}
 		at = place{partition: at.partition + 1}
 	}
-	return out, core.Result{Code: core.CodeOK}
+	return out, core.Result{Code: contract.CodeOK}
 }
 
 // ahead returns how many partitions to read at the same time: as many as probably fit into the page. It is 0
@@ -329,7 +330,7 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 		for i := had; i < len(s.Keys); i++ {
 			left.take(s.SizeAt(i))
 		}
-		if s.result.Code != core.CodeOK || s.done || left.isFull() {
+		if s.result.Code != contract.CodeOK || s.done || left.isFull() {
 			return s
 		}
 		if time.Now().After(w.until) && (!w.query.Private || !w.privateMark(&s, at).equal(at.mark)) {
@@ -341,7 +342,7 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 // readOrdinary completes and executes a request for the ordinary keys that follow a stretch, and adds them to it.
 func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 	q.Options, q.Range.After = w.query.Options, s.after
-	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 		return
 	}
 	page := s.result.Page
@@ -350,7 +351,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 		return expiry.DependsOnTime(it.Set) && !it.Key.IsRow() && !w.tie.AgreesOn(it.Set)
 	}
 	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, needsClock) {
-		s.result = core.Result{Code: core.CodeWrongClock}
+		s.result = core.Result{Code: contract.CodeWrongClock}
 		return
 	}
 	for i := range page.Items {
@@ -373,7 +374,7 @@ func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 	if !s.after.IsZero() {
 		q.Guarded.After = core.NewGuardedKey(s.database, s.after)
 	}
-	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 		return
 	}
 	page := s.result.GuardedPage

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -51,8 +52,8 @@ func setOf(w version.Write) version.Siblings {
 	return set
 }
 
-func (b *lister) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return core.CodeOK
+func (b *lister) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return contract.CodeOK
 }
 
 func (b *lister) Status() core.ClusterStatus { return b.status }
@@ -65,7 +66,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.asked++; b.asked == b.fails {
-		return core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
+		return core.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
 	}
 	o := q.List.Bounded()
 	left := min(o.Limit.Keys, 1+b.rng.IntN(b.widest))
@@ -77,7 +78,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 			continue
 		case left == 0:
 			page.Done = false
-			return core.Result{Code: core.CodeOK, Page: page}
+			return core.Result{Code: contract.CodeOK, Page: page}
 		case strings.HasPrefix(it.Key.String(), string(o.Prefix)):
 			page.Items = append(page.Items, it)
 		}
@@ -85,7 +86,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 		left--
 		b.read++
 	}
-	return core.Result{Code: core.CodeOK, Page: page}
+	return core.Result{Code: contract.CodeOK, Page: page}
 }
 
 // all lists all pages, and checks their limits.
@@ -94,10 +95,10 @@ func (b *lister) all(t *testing.T, prefix string, limit func() int) (keys []stri
 	for cursor := ""; ; {
 		q := KeysQuery{Prefix: []byte(prefix), Limit: limit(), Cursor: cursor, Timeout: time.Minute}
 		page, result, err := ListKeys(t.Context(), b, q)
-		if result.Code == core.CodeQuorum && b.fails > 0 {
+		if result.Code == contract.CodeQuorum && b.fails > 0 {
 			continue // the first request of the page has failed, which happens once
 		}
-		if err != nil || result.Code != core.CodeOK {
+		if err != nil || result.Code != contract.CodeOK {
 			t.Fatal(result, err)
 		}
 		if q.Limit > 0 && len(page.Keys) > q.Limit {
@@ -198,11 +199,11 @@ func TestFailedLists(t *testing.T) {
 	}
 	b := newLister(t, 16, keys...)
 	b.fails = 1
-	if page, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeQuorum || err != nil || len(page.Keys) != 0 {
+	if page, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != contract.CodeQuorum || err != nil || len(page.Keys) != 0 {
 		t.Errorf("%+v %+v %v", page, result, err)
 	}
 	b.status = core.ClusterStatus{}
-	if _, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeNotReady || err != nil {
+	if _, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != contract.CodeNotReady || err != nil {
 		t.Errorf("without a layout: %+v %v", result, err)
 	}
 }
@@ -276,7 +277,7 @@ func TestPrivateCursors(t *testing.T) {
 		for cursor := ""; len(got) == 0 || cursor != ""; {
 			q := KeysQuery{Prefix: []byte("a/"), Limit: limit, Cursor: cursor, Timeout: time.Minute, Private: true}
 			page, result, err := ListKeys(t.Context(), b, q)
-			if err != nil || result.Code != core.CodeOK {
+			if err != nil || result.Code != contract.CodeOK {
 				t.Fatal(result, err)
 			}
 			for _, key := range page.Keys {
@@ -307,7 +308,7 @@ func TestPrivateListPassesRows(t *testing.T) {
 	for cursor, pages := "", 0; pages == 0 || cursor != ""; pages++ {
 		b.asked, b.fails = 0, 20 // like a timeout
 		page, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Cursor: cursor, Timeout: time.Minute, Private: true})
-		if body, _, _ := decodeCursor(page.Cursor); err != nil || result.Code != core.CodeOK || strings.Contains(string(body), "inbox") || pages > 1000 {
+		if body, _, _ := decodeCursor(page.Cursor); err != nil || result.Code != contract.CodeOK || strings.Contains(string(body), "inbox") || pages > 1000 {
 			t.Fatalf("page %d ends with %v, %v and the cursor %q", pages, result.Code, err, body)
 		}
 		for _, key := range page.Keys {
@@ -325,7 +326,7 @@ func TestPrivateListInTime(t *testing.T) {
 	b := newLister(t, 1, "b/1")
 	b.fails = 1
 	_, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Timeout: time.Minute, Private: true})
-	if err != nil || result.Code != core.CodeQuorum {
+	if err != nil || result.Code != contract.CodeQuorum {
 		t.Errorf("the list ends with %v, %v", result.Code, err)
 	}
 }

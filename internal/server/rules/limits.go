@@ -37,8 +37,8 @@ func (l Limits) DefaultTimeout(q *core.Request) time.Duration {
 
 // Refused is the error of a request that was not executed.
 type Refused struct {
-	Code    core.Code // CodeInvalidRequest, CodeInvalidContext or CodeTooLarge
-	Message string    // what is wrong, and what is allowed
+	Code    contract.Code // CodeInvalidRequest, CodeInvalidContext or CodeTooLarge
+	Message string        // what is wrong, and what is allowed
 }
 
 // Error returns the message.
@@ -46,7 +46,7 @@ func (r *Refused) Error() string { return r.Message }
 
 // Invalidf returns a *Refused for an invalid request.
 func Invalidf(format string, args ...any) error {
-	return &Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf(format, args...)}
+	return &Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf(format, args...)}
 }
 
 // Check returns nil if the node accepts q, or else a *Refused. R and W may be 0, which
@@ -94,7 +94,7 @@ func KeyOf[T string | []byte](given T) (core.Key, error) {
 	case len(given) == 0:
 		return key, Invalidf("the key is empty; it must have 1 to %d bytes", id.MaxKeyBytes)
 	}
-	return key, &Refused{Code: core.CodeTooLarge, Message: err.Error()}
+	return key, &Refused{Code: contract.CodeTooLarge, Message: err.Error()}
 }
 
 // CheckReplicas returns an error if n is not allowed as r or w of a request.
@@ -117,7 +117,7 @@ func CheckTimeout(d time.Duration) error {
 // another key.
 func BindContext(c version.Context, key core.Key) (version.Clock, error) {
 	if err := c.For(uint64(key.Position())); err != nil {
-		return version.Clock{}, &Refused{Code: core.CodeInvalidContext, Message: err.Error()}
+		return version.Clock{}, &Refused{Code: contract.CodeInvalidContext, Message: err.Error()}
 	}
 	return c.Clock, nil
 }
@@ -127,7 +127,7 @@ func BindContext(c version.Context, key core.Key) (version.Clock, error) {
 func ParseContext(token string, key core.Key) (version.Clock, error) {
 	c, err := version.ParseContext(token)
 	if err != nil {
-		return version.Clock{}, &Refused{Code: core.CodeInvalidContext, Message: err.Error()}
+		return version.Clock{}, &Refused{Code: contract.CodeInvalidContext, Message: err.Error()}
 	}
 	return BindContext(c, key)
 }
@@ -150,7 +150,7 @@ func checkCausality(q *core.Request) error {
 
 // TooLarge returns the *Refused for a value above the limit.
 func (l Limits) TooLarge() error {
-	return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, "+
+	return &Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, "+
 		"the limit of this node (MaxValueBytes)", l.MaxValueBytes)}
 }
 

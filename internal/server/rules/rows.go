@@ -26,7 +26,7 @@ func (l Limits) CollectionOf(name string) (core.Collection, error) {
 	}
 	partitions := l.Partitions()
 	if partitions == 0 {
-		return core.Collection{}, &Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
+		return core.Collection{}, &Refused{Code: contract.CodeNotReady, Message: contract.CodeNotReady.Info().Message}
 	}
 	return core.NewCollection(partitions, name), nil
 }
@@ -48,7 +48,7 @@ func checkLength(what string, n, least int) error {
 	case n == 0:
 		return Invalidf("%v", err)
 	default:
-		return &Refused{Code: core.CodeTooLarge, Message: err.Error()}
+		return &Refused{Code: contract.CodeTooLarge, Message: err.Error()}
 	}
 }
 
@@ -119,10 +119,10 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 		// Each deleted row so far makes it likely that another one follows.
 		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, core.MaxRangeRows)}}
 		r := b.Do(ctx, &core.Request{Op: core.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
-		if r.Code != core.CodeOK && examined > 0 {
+		if r.Code != contract.CodeOK && examined > 0 {
 			break
 		}
-		if result = r; r.Code != core.CodeOK {
+		if result = r; r.Code != contract.CodeOK {
 			return page, r, nil
 		}
 		last, full := page.add(r.Page, limit, q.Options.Latest)

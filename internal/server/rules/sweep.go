@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -21,7 +22,7 @@ type Sweeper func(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept
 
 // CountRows is the Sweeper that counts the rows of a range.
 func CountRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, core.Result, error) {
-	return sweep(ctx, b, l, q, func([]Row) core.Result { return core.Result{Code: core.CodeOK} })
+	return sweep(ctx, b, l, q, func([]Row) core.Result { return core.Result{Code: contract.CodeOK} })
 }
 
 // DeleteRows is the Sweeper that deletes the rows of a range. Rows that are written meanwhile may stay.
@@ -37,7 +38,7 @@ func DeleteRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, 
 		}
 		return writeAll(ctx, b, deletes, cmp.Or(q.Timeout, l.Timeout))
 	})
-	if result.Outcome = outcome; result.Code == core.CodeOK {
+	if result.Outcome = outcome; result.Code == contract.CodeOK {
 		result.Outcome = core.Written
 	}
 	return swept, result, err
@@ -50,13 +51,13 @@ func sweep(ctx context.Context, b Backend, l Limits, q RangeQuery, take func([]R
 	for {
 		q.Limit = min(most-s.Rows, core.MaxRangeRows)
 		page, read, err := ReadRange(ctx, b, l, q)
-		if err != nil || read.Code != core.CodeOK && s.Cursor == "" {
+		if err != nil || read.Code != contract.CodeOK && s.Cursor == "" {
 			return s, read, err
 		}
-		if read.Code != core.CodeOK {
+		if read.Code != contract.CodeOK {
 			return s, result, nil
 		}
-		if result = take(page.Rows); result.Code != core.CodeOK {
+		if result = take(page.Rows); result.Code != contract.CodeOK {
 			return s, result, nil
 		}
 		s = Swept{Rows: s.Rows + len(page.Rows), Cursor: page.Cursor}

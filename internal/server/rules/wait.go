@@ -49,11 +49,11 @@ func (w *Waiter) awaitChange(ctx context.Context, q *core.Request, wait Wait, do
 			return core.Result{}, err
 		}
 		left := time.Until(until)
-		succeeded := r.Code == core.CodeOK || r.Code == core.CodeNotFound
+		succeeded := r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
 		again := succeeded && wait.Unchanged(TagOf(&r)) && left > 0
 		if _, size := valuesIn(&r); again && size > freeBytes {
 			// No limit would count the values during the wait. If the node stops, the client asks another one.
-			r = core.NotExecuted(core.CodeStopped)
+			r = core.NotExecuted(contract.CodeStopped)
 		}
 		again = again && w.pause(ctx, changed, min(next, left))
 		again = again && (reads < promptNotices || w.pause(ctx, nil, quietPause))
@@ -69,11 +69,11 @@ func (w *Waiter) readKey(ctx context.Context, q *core.Request, do func(*core.Req
 	turn, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if w.waiters.turns.Acquire(turn, 1) != nil {
-		return core.NotExecuted(core.CodeTimeout), 0
+		return core.NotExecuted(contract.CodeTimeout), 0
 	}
 	defer w.waiters.turns.Release(1)
 	next = core.WatchInterval
-	if w.backend.Do(ctx, &core.Request{Op: core.OpLease, Key: q.Key}, stepTimeout).Code != core.CodeOK {
+	if w.backend.Do(ctx, &core.Request{Op: core.OpLease, Key: q.Key}, stepTimeout).Code != contract.CodeOK {
 		next = pollInterval
 	}
 	r = do(new(*q))

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -76,7 +77,7 @@ func (w *waiters) check(c *WaitingClient) error {
 	default:
 		return nil
 	}
-	return &Refused{Code: core.CodeOverloaded, Message: why}
+	return &Refused{Code: contract.CodeOverloaded, Message: why}
 }
 
 // count adds 1 or -1 to the counts for a client. The caller holds w.mu.
@@ -173,7 +174,7 @@ func (w *Waiter) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core
 			return b, core.Result{Code: r.Code}, nil // r would keep this waiter's copy of the rows in memory
 		}
 		if !credit.await(ctx) {
-			return nil, core.NotExecuted(core.CodeOverloaded), nil
+			return nil, core.NotExecuted(contract.CodeOverloaded), nil
 		}
 		q.Wait = false
 	}
@@ -191,7 +192,7 @@ func (w *Waiter) Await(ctx context.Context, q *core.Request, wait Wait, do func(
 			return r, err
 		}
 		if !credit.await(ctx) {
-			return core.NotExecuted(core.CodeOverloaded), nil
+			return core.NotExecuted(contract.CodeOverloaded), nil
 		}
 		wait.For = 0
 	}

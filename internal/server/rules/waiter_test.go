@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -25,11 +26,11 @@ type oneRow struct {
 func (o *oneRow) get(*core.Request) core.Result {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: 1, Data: bytes.Clone(o.value)})
-	return core.Result{Code: core.CodeOK, Set: set}
+	return core.Result{Code: contract.CodeOK, Set: set}
 }
 
 func (o *oneRow) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	r := core.Result{Code: core.CodeOK}
+	r := core.Result{Code: contract.CodeOK}
 	if q.Op == core.OpWatch {
 		r.Events = &core.Events{Reset: true, Items: []core.Item{{Key: q.Watch.Collection.Row([]byte("r")), Set: o.get(q).Set}}}
 	}
@@ -66,7 +67,7 @@ func withWaiters(t *testing.T, test func(t *testing.T, row *oneRow, w *Watches, 
 	})
 }
 
-func nextOf(t *testing.T, w *Waiter, cursor string) (*Batch, core.Code) {
+func nextOf(t *testing.T, w *Waiter, cursor string) (*Batch, contract.Code) {
 	t.Helper()
 	limits := Limits{Replicas: func() int { return 3 }, Partitions: func() int { return 16 }}
 	b, r, err := w.Next(t.Context(), limits, WatchQuery{Collection: "c", Cursor: cursor})
@@ -96,7 +97,7 @@ func TestWatchersShareEqualRows(t *testing.T) {
 func TestWaitingReadsShareEqualValues(t *testing.T) {
 	withWaiters(t, func(t *testing.T, row *oneRow, _ *Watches, admit func() *Waiter) {
 		guarded := func(*core.Request) core.Result {
-			return core.Result{Code: core.CodeOK, Guarded: &core.GuardedValue{Version: 1, Data: bytes.Clone(row.value)}}
+			return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Data: bytes.Clone(row.value)}}
 		}
 		q, wait := &core.Request{Key: core.NewKey("k")}, WaitWhile(0, time.Minute)
 		copies := map[*byte]bool{}
@@ -121,9 +122,9 @@ func TestLargeRowsWaitForMemory(t *testing.T) {
 		time.AfterFunc(memoryWait*3/2, func() { memory.Release(maxSharedBytes) })
 		for _, step := range []struct {
 			value []byte
-			code  core.Code
+			code  contract.Code
 			takes time.Duration
-		}{{[]byte("small"), core.CodeOK, 0}, {large, core.CodeOverloaded, memoryWait}, {large, core.CodeOK, memoryWait / 2}} {
+		}{{[]byte("small"), contract.CodeOK, 0}, {large, contract.CodeOverloaded, memoryWait}, {large, contract.CodeOK, memoryWait / 2}} {
 			row.value = step.value
 			began := time.Now()
 			if _, code := nextOf(t, admit(), ""); code != step.code || time.Since(began) != step.takes {
@@ -149,7 +150,7 @@ func TestWaitingReadsTakeTurns(t *testing.T) {
 		get := func(*core.Request) core.Result {
 			begun.Add(1)
 			time.Sleep(time.Millisecond)
-			return core.Result{Code: core.CodeNotFound}
+			return core.Result{Code: contract.CodeNotFound}
 		}
 		for range 2 * maxWaitReads {
 			one := admit()

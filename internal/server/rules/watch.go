@@ -104,7 +104,7 @@ type outcome struct {
 	result core.Result
 }
 
-func failedWith(code core.Code) outcome { return outcome{result: core.NotExecuted(code)} }
+func failedWith(code contract.Code) outcome { return outcome{result: core.NotExecuted(code)} }
 
 // nextBatch returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
 // returns a *Refused.
@@ -113,7 +113,7 @@ func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch,
 	if err != nil {
 		return nil, core.Result{}, err
 	}
-	o, scope := failedWith(core.CodeTimeout), q.cursorScope()
+	o, scope := failedWith(contract.CodeTimeout), q.cursorScope()
 	if q.Cursor == "" || len(watch.Cursor.Listed) > 0 { // a list that has begun earlier may lack what this client has written
 		o = w.read(ctx, watch, &q)
 		return o.batch, o.result, nil
@@ -124,7 +124,7 @@ func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch,
 	}):
 		o = shared.Val.(outcome)
 	case <-w.dismissed:
-		o = failedWith(core.CodeStopped)
+		o = failedWith(contract.CodeStopped)
 	case <-ctx.Done():
 	}
 	return o.batch, o.result, nil
@@ -143,7 +143,7 @@ func (w *Watches) read(ctx context.Context, watch core.Watch, q *WatchQuery) out
 		}
 		r := w.backend.Do(ctx, q.request(watch), stepTimeout)
 		e := r.Events
-		if r.Code != core.CodeOK || !q.Wait || watch.Idle || hasNews(e) {
+		if r.Code != contract.CodeOK || !q.Wait || watch.Idle || hasNews(e) {
 			cancel()
 			return outcome{batchOf(e, q.cursorScope()), r}
 		}
@@ -164,7 +164,7 @@ func (w *Watches) read(ctx context.Context, watch core.Watch, q *WatchQuery) out
 		}
 		cancel()
 	}
-	return failedWith(core.CodeStopped)
+	return failedWith(contract.CodeStopped)
 }
 
 // hasNews reports whether a client should get the result of a step at once.
@@ -208,10 +208,10 @@ func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*
 	for begun := false; ; begun = true {
 		b, r, err := w.Next(ctx, l, q)
 		switch {
-		case err != nil, b == nil && (!begun || r.Code == core.CodeStopped):
+		case err != nil, b == nil && (!begun || r.Code == contract.CodeStopped):
 			return r, err
 		case ctx.Err() != nil || !send(b, r):
-			return core.Result{Code: core.CodeOK}, nil //nolint:nilerr // the client has left
+			return core.Result{Code: contract.CodeOK}, nil //nolint:nilerr // the client has left
 		case b != nil:
 			q.Cursor, q.Wait, q.resumes = b.Cursor, b.Current, false
 		default:

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -67,10 +68,10 @@ func (c *cluster) Status() core.ClusterStatus { return c.status }
 func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
 	time.Sleep(c.delay)
 	if c.fails(q) {
-		return core.Result{Code: core.CodeNoMajority}
+		return core.Result{Code: contract.CodeNoMajority}
 	}
 	if q.Op == core.OpList {
-		return core.Result{Code: core.CodeOK, Page: c.list(c.ordinary, q, q.Range.After)}
+		return core.Result{Code: contract.CodeOK, Page: c.list(c.ordinary, q, q.Range.After)}
 	}
 	var after core.Key
 	if !q.Guarded.After.IsZero() {
@@ -82,7 +83,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		out.Through = core.NewGuardedKey(2, item.Key)
 		out.Items = append(out.Items, core.GuardedItem{Key: out.Through, Value: core.GuardedValue{Type: types.Value, Data: item.Set.Versions[0].Data}})
 	}
-	return core.Result{Code: core.CodeOK, GuardedPage: out}
+	return core.Result{Code: contract.CodeOK, GuardedPage: out}
 }
 
 func (c *cluster) list(items []core.Item, q *core.Request, after core.Key) *core.Page {

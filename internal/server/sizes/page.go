@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -41,12 +42,12 @@ func (c Cursor) Share() float64 { return float64(c) / float64(endCursor) }
 func Page(ctx context.Context, backend rules.Backend, q Query, at Cursor) (Report, core.Result) {
 	s := newSurvey(backend, q)
 	if s.layout == nil {
-		return Report{}, core.Result{Code: core.CodeNotReady}
+		return Report{}, core.Result{Code: contract.CodeNotReady}
 	}
 	sum := NewSum(q.Limit)
 	for at < endCursor {
 		read, result := s.countSlices(ctx, at, sum)
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			return Report{}, result
 		}
 		at += Cursor(read)
@@ -58,7 +59,7 @@ func Page(ctx context.Context, backend rules.Backend, q Query, at Cursor) (Repor
 	if at < endCursor {
 		report.Cursor = strconv.Itoa(int(at))
 	}
-	return report, core.Result{Code: core.CodeOK}
+	return report, core.Result{Code: contract.CodeOK}
 }
 
 // countSlices adds the records from a cursor on to sum, until their partition or the time of the page ends. It returns the
@@ -68,7 +69,7 @@ func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, cor
 	through := r.last
 	for !r.done {
 		records, result := r.next(ctx, core.Limit{}, s.Timeout)
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			return 0, result
 		}
 		if result.Fallbacks > 0 {
@@ -87,7 +88,7 @@ func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, cor
 			through = max(from, r.after.Position()) | (sliceWidth - 1) // the end of the current slice
 		}
 	}
-	return int((through-from)/sliceWidth) + 1, core.Result{Code: core.CodeOK}
+	return int((through-from)/sliceWidth) + 1, core.Result{Code: contract.CodeOK}
 }
 
 // readerAt returns the position of a cursor, and a reader that begins there or earlier.

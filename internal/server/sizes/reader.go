@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -80,7 +81,7 @@ func (r *reader) nextOrdinary(ctx context.Context, q *core.Request, timeout time
 	q.Options = r.Options
 	q.Range.After = r.after
 	result := r.backend.Do(ctx, q, timeout)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return nil, result
 	}
 	page := result.Page
@@ -100,7 +101,7 @@ func (r *reader) nextGuarded(ctx context.Context, q *core.Request, timeout time.
 		q.Guarded.After = core.NewGuardedKey(r.afterDatabase, r.after)
 	}
 	result := r.backend.Do(ctx, q, timeout)
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		return nil, result
 	}
 	page := result.GuardedPage

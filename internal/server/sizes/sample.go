@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -46,7 +47,7 @@ const (
 func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.Result) {
 	s := newSurvey(backend, q)
 	if s.layout == nil {
-		return Report{}, core.Result{Code: core.CodeNotReady}
+		return Report{}, core.Result{Code: contract.CodeNotReady}
 	}
 	ordinary := &sampler{survey: s, subject: "ordinary keys and rows"}
 	samplers := []*sampler{ordinary}
@@ -62,7 +63,7 @@ func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.R
 	}
 	running.Wait()
 	if len(ordinary.samples) == 0 {
-		return Report{}, *cmp.Or(ordinary.failure.Load(), &core.Result{Code: core.CodeTimeout})
+		return Report{}, *cmp.Or(ordinary.failure.Load(), &core.Result{Code: contract.CodeTimeout})
 	}
 
 	sum := NewSum(q.Limit)
@@ -76,7 +77,7 @@ func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.R
 		report.Exact = false
 		report.ShareRead = float64(report.Total.KeysRead) / float64(max(1, report.Total.Keys))
 	}
-	return report, core.Result{Code: core.CodeOK}
+	return report, core.Result{Code: contract.CodeOK}
 }
 
 // sample describes the beginning of a partition.
@@ -160,7 +161,7 @@ func (s *sampler) read(ctx context.Context, p ring.Partition, budget int, until 
 	out := &sample{partition: p, sum: NewSum(s.Limit), share: 1}
 	for pages := 1; !r.done; pages++ {
 		records, result := r.next(ctx, core.Limit{Keys: budget / minCost, Bytes: budget}, s.Timeout-time.Since(s.began))
-		if result.Code != core.CodeOK {
+		if result.Code != contract.CodeOK {
 			s.failure.CompareAndSwap(nil, &result)
 			return nil
 		}

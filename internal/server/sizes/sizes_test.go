@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -15,7 +16,7 @@ import (
 func (c *cluster) sample(t *testing.T) Report {
 	t.Helper()
 	report, result := Sample(t.Context(), c, Query{Limit: DefaultLimit, Timeout: SampleTimeout})
-	if result.Code != core.CodeOK {
+	if result.Code != contract.CodeOK {
 		t.Fatal(result.Code)
 	}
 	return report
@@ -100,11 +101,11 @@ func TestUnavailableKeys(t *testing.T) {
 			t.Errorf("without a majority: %+v", r)
 		}
 		q := Query{Limit: 1, Timeout: time.Second}
-		if _, result := Page(t.Context(), c, q, 0); result.Code != core.CodeNoMajority {
+		if _, result := Page(t.Context(), c, q, 0); result.Code != contract.CodeNoMajority {
 			t.Errorf("a page without a majority ends with %v", result.Code)
 		}
 		c.fails = func(*core.Request) bool { return true }
-		if _, result := Sample(t.Context(), c, q); result.Code != core.CodeNoMajority {
+		if _, result := Sample(t.Context(), c, q); result.Code != contract.CodeNoMajority {
 			t.Errorf("a sample of nothing ends with %v", result.Code)
 		}
 	})
@@ -123,7 +124,7 @@ func TestPagesCountEachKeyOnce(t *testing.T) {
 			for cursor := "0"; cursor != ""; pages++ {
 				at, err := ParseCursor(cursor)
 				page, result := Page(t.Context(), c, Query{Limit: MaxLimit}, at)
-				if err != nil || result.Code != core.CodeOK {
+				if err != nil || result.Code != contract.CodeOK {
 					t.Fatal(err, result.Code)
 				}
 				sum.Add(&page)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -22,7 +23,7 @@ type Request struct {
 	Operation string
 	Target    Target
 	Bytes     int // of the values that it has read and written
-	Code      core.Code
+	Code      contract.Code
 	core.Measured
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -62,7 +63,7 @@ func (r *Recorder) describeSlow(id uint64, q *Request) *SlowRequest {
 		ID: id, Node: string(r.node), Time: time.Now(), Took: milliseconds(q.Took), Operation: q.Operation, Key: keyOf(q.Target),
 		Size: q.size(), Client: q.Sender.Client, Cause: q.Cause.String(),
 	}
-	if q.Code != core.CodeOK && q.Code != core.CodeNotFound {
+	if q.Code != contract.CodeOK && q.Code != contract.CodeNotFound {
 		s.Error = q.Code.String()
 	}
 	switch q.Cause {

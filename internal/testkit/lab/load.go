@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
@@ -63,7 +64,7 @@ func (w *world) sendLoad() {
 }
 
 func (l *load) count(r *core.Result) {
-	if r.Code == core.CodeOK || r.Code == core.CodeNotFound {
+	if r.Code == contract.CodeOK || r.Code == contract.CodeNotFound {
 		l.Succeeded++
 	} else {
 		l.Failed++

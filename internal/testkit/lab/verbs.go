@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
@@ -174,9 +175,9 @@ func describeResult(op core.Op, r *core.Result) Result {
 		return Result{Text: fmt.Sprintf("not written (%v)", r.Code), Level: Warn}
 	case op != core.OpGet:
 		return Result{Text: fmt.Sprintf("not acknowledged (%v); it may be stored or not", r.Code), Level: Warn}
-	case r.Code == core.CodeNotFound:
+	case r.Code == contract.CodeNotFound:
 		return Result{Text: "not found", Level: Good}
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return Result{Text: fmt.Sprintf("failed (%v)", r.Code), Level: Warn}
 	case len(values) > 1:
 		return Result{Text: "returns the siblings " + strings.Join(values, " and "), Level: Good}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
@@ -42,13 +43,13 @@ func newOutdatedStage(t *testing.T, w int) *fillStage {
 func outdatedRead(t *testing.T) string {
 	t.Helper()
 	s := newOutdatedStage(t, 2)
-	if code := s.get(s.a, true).Code; code != core.CodeQuorum {
+	if code := s.get(s.a, true).Code; code != contract.CodeQuorum {
 		return fmt.Sprintf("a strict read ends with %v", code)
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Seen: true}); code != core.CodeStale {
+	if code := s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
 		return fmt.Sprintf("a read of the writer ends with %v", code)
 	}
-	if code := s.get(s.a, false).Code; code != core.CodeNotFound {
+	if code := s.get(s.a, false).Code; code != contract.CodeNotFound {
 		return fmt.Sprintf("a sloppy read ends with %v", code)
 	}
 	return s.end()
@@ -60,11 +61,11 @@ func outdatedWrite(t *testing.T) string {
 	t.Helper()
 	s := newOutdatedStage(t, 2)
 	for _, node := range []int{s.a, spareNode} {
-		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "strict", Strict: true}); code != core.CodeQuorum {
+		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "strict", Strict: true}); code != contract.CodeQuorum {
 			return fmt.Sprintf("a strict write ends with %v", code)
 		}
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "sloppy"}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "sloppy"}); code != contract.CodeOK {
 		return fmt.Sprintf("a sloppy write ends with %v", code)
 	}
 	if s.w.report.Stats.Excuses[outdatedLayout] == 0 {
@@ -79,7 +80,7 @@ func outdatedFewMembers(t *testing.T) string {
 	t.Helper()
 	s := newOutdatedStage(t, 3)
 	for _, node := range []int{s.a, spareNode} {
-		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y"}); code != core.CodeQuorum {
+		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y"}); code != contract.CodeQuorum {
 			return fmt.Sprintf("a sloppy write ends with %v", code)
 		}
 	}
@@ -113,7 +114,7 @@ func writeAloneUnadmitted(t *testing.T, configuredW, chosenW int) string {
 	s.noPulls = true
 	s.must(s.Kill(s.c))
 	s.replace(s.a)
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true, Quorum: chosenW}); code != core.CodeQuorum {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true, Quorum: chosenW}); code != contract.CodeQuorum {
 		return fmt.Sprintf("a strict write ends with %v", code)
 	}
 	s.must(s.Start(s.c))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -68,7 +69,7 @@ func TestStaleReadAfterHandover(t *testing.T) {
 	}
 	s.w.manual = false // so that availability is judged
 	code := s.do(Request{Node: reader, Op: core.OpGet, Key: "k", Seen: true})
-	if n := s.w.report.Stats.Excuses[sessionStale]; code != core.CodeStale || n == 0 || len(s.Violations()) > 0 {
+	if n := s.w.report.Stats.Excuses[sessionStale]; code != contract.CodeStale || n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}
 }
@@ -88,7 +89,7 @@ func TestStaleReadDuringRemoval(t *testing.T) {
 	})
 	s.w.manual = false // so that availability is judged
 	code := s.do(Request{Node: s.b, Op: core.OpGet, Key: "k", Seen: true})
-	if n := s.w.report.Stats.Excuses[sessionStale]; code != core.CodeStale || n == 0 || len(s.Violations()) > 0 {
+	if n := s.w.report.Stats.Excuses[sessionStale]; code != contract.CodeStale || n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}
 }
@@ -109,7 +110,7 @@ func TestSearchMayTimeOut(t *testing.T) {
 	a := s.w.load.newAttempt(o, reader, s.w.now)
 	a.view, a.seenAt = reader.view, s.w.holdersOfSeen(o)
 	s.run(defaultRequest)
-	availabilityChecker{s.w.facts}.checkAvailable(reader, a, &core.Result{Code: core.CodeTimeout})
+	availabilityChecker{s.w.facts}.checkAvailable(reader, a, &core.Result{Code: contract.CodeTimeout})
 	if n := s.w.report.Stats.Excuses[sessionStale]; n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, s.Violations())
 	}

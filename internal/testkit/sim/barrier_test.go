@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -116,7 +117,7 @@ func (s *drainStage) lose(matches func(e *core.Envelope) bool) {
 
 func hasKey(e *core.Envelope) bool { return !core.KeyOf(e.Msg).IsZero() }
 
-func (s *drainStage) writeX(node, quorum int) core.Code {
+func (s *drainStage) writeX(node, quorum int) contract.Code {
 	return s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Quorum: quorum})
 }
 
@@ -124,7 +125,7 @@ func (s *drainStage) writeX(node, quorum int) core.Code {
 func (s *drainStage) leaveXOn(owners ...int) {
 	s.lose(func(e *core.Envelope) bool { return hasKey(e) && !slices.Contains(owners, peerIndex(e.To)) })
 	p := s.w.nodes[owners[0]]
-	if code := s.writeX(p.index, len(owners)); code != core.CodeOK || len(s.w.hintRows(p)) > 0 {
+	if code := s.writeX(p.index, len(owners)); code != contract.CodeOK || len(s.w.hintRows(p)) > 0 {
 		s.t.Fatalf("the write ends with %v, and leaves %d markers", code, len(s.w.hintRows(p)))
 	}
 	s.w.crash(p)
@@ -181,7 +182,7 @@ func (s *drainStage) onlyInHints() {
 		s.run(time.Minute)
 	}
 	isolate(true)
-	if code := s.writeX(s.us[3], 2); code != core.CodeOK {
+	if code := s.writeX(s.us[3], 2); code != contract.CodeOK {
 		s.t.Fatalf("the write ends with %v", code)
 	}
 	s.lose(hasKey)
@@ -233,7 +234,7 @@ func (s *drainStage) writeDuringDrain() {
 		return 0
 	}
 	s.After(100*time.Millisecond, s.drain)
-	if code := s.writeX(s.us[4], 2); code != core.CodeOK {
+	if code := s.writeX(s.us[4], 2); code != contract.CodeOK {
 		s.t.Fatalf("the write ends with %v", code)
 	}
 }
@@ -249,7 +250,7 @@ func (s *drainStage) drainedThenRestored() {
 	s.w.replaceDisk(p, snapshot)
 	s.w.start(p)
 	s.await("the restored node", func() bool { return p.view != nil })
-	if code := s.writeX(p.index, 1); code != core.CodeOK {
+	if code := s.writeX(p.index, 1); code != contract.CodeOK {
 		s.t.Fatalf("the write ends with %v", code)
 	}
 	s.lose(hasKey)

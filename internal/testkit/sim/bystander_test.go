@@ -8,6 +8,7 @@ import (
 	"time"
 
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -115,7 +116,7 @@ func (s *fillStage) isolate(cut bool, nodes ...int) {
 
 func (s *fillStage) mustDo(r Request) {
 	s.t.Helper()
-	if code := s.do(r); code != core.CodeOK {
+	if code := s.do(r); code != contract.CodeOK {
 		s.t.Fatalf("%+v ends with %v", r, code)
 	}
 }
@@ -148,7 +149,7 @@ func cutOffBystander(t *testing.T) string {
 		{Client: 2, Node: s.f, Op: core.OpGet, Key: "k", Strict: true},
 		{Client: 2, Node: s.f, Op: core.OpPut, Key: "k", Value: "z", Strict: true},
 	} {
-		if code := s.do(r); code == core.CodeOK || code == core.CodeNotFound {
+		if code := s.do(r); code == contract.CodeOK || code == contract.CodeNotFound {
 			return fmt.Sprintf("%+v ends with %v", r, code)
 		}
 	}
@@ -171,7 +172,7 @@ func TestBystanderReadsAlone(t *testing.T) {
 	s.mustReplaceNode(s.a, s.d)
 	s.mustDo(Request{Node: s.c, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
 	s.SetCut(s.f, s.a, false)
-	if r := s.get(s.f, true); r.Code == core.CodeNotFound {
+	if r := s.get(s.f, true); r.Code == contract.CodeNotFound {
 		t.Error("a strict read by the old layout has missed a write")
 	}
 	if bad := s.end(); bad != "" {
@@ -203,7 +204,7 @@ func deadOwnerNewQuorums(t *testing.T) string {
 	s.run(2 * changeTime)
 	s.w.start(s.w.nodes[s.b])
 	s.run(changeTime)
-	if r := s.get(s.b, true); r.Code != core.CodeOK {
+	if r := s.get(s.b, true); r.Code != contract.CodeOK {
 		return fmt.Sprintf("a strict read ends with %v", r.Code)
 	}
 	return s.end()
@@ -327,7 +328,7 @@ func absentOwner(t *testing.T) string {
 	s.isolate(false, s.a, s.b)
 	s.awaitEndOfChange()
 	s.must(s.Kill(s.b))
-	if code := s.get(s.c, true).Code; code != core.CodeOK {
+	if code := s.get(s.c, true).Code; code != contract.CodeOK {
 		return fmt.Sprintf("a strict read ends with %v", code)
 	}
 	return s.end()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -55,9 +56,9 @@ func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Resu
 	if o.write != nil && o.write.forwardedTo&at.stopped != 0 {
 		stats.ToStopping++
 	}
-	wrongType := r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
-	changed := r.Code == core.CodeConditionFailed && o.write.transaction() != nil // see transactionChecker
-	if succeeded(r) || changed || r.Code == core.CodeTooManySiblings || wrongType {
+	wrongType := r.Code == contract.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
+	changed := r.Code == contract.CodeConditionFailed && o.write.transaction() != nil // see transactionChecker
+	if succeeded(r) || changed || r.Code == contract.CodeTooManySiblings || wrongType {
 		return
 	}
 	c.verify(func() {
@@ -195,17 +196,17 @@ func longestTrip(views []*core.View, to id.Node) (trip time.Duration) {
 }
 
 // mayFail reports whether there is an excuse for a request that has failed although enough nodes have worked.
-func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool {
+func (c availabilityChecker) mayFail(a *attempt, at reach, code contract.Code) bool {
 	o, recently := a.operation, a.began-c.recoveryTime()
 	anyNode := func(holds func(*process) bool) bool { return slices.ContainsFunc(c.nodes, holds) }
 	anyFailed := at.members&^at.working != 0
 	switch code {
-	case core.CodeTimeout:
+	case contract.CodeTimeout:
 		// The failed node may answer so late in the search that the read has no time left to end.
 		if c.excusedIf(o.write == nil && o.seen != nil && a.seenAt&at.working == 0 && anyFailed, sessionStale) {
 			return true
 		}
-	case core.CodeStale:
+	case contract.CodeStale:
 		keeps := func(p *process) bool { return p.lostDisk.keptAt > recently && keepsPartition(p.lostDisk.lastKept, at) }
 		lacksVoters := func(p *process) bool { // they are members that do not answer
 			return p.isIn(at.working) && slices.ContainsFunc(p.viewsSince(a.began), func(v *core.View) bool { return v.VotersLost })
@@ -215,7 +216,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		// A working node may have handed its hint to an owner that does not work, before the search has asked it.
 		outOfReach := a.seenAt&at.working == 0 || o.seen != nil && c.holdersOfSeen(o)&at.working == 0
 		return c.excusedIf(outOfReach && mayMissMembers, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
-	case core.CodeOverloaded:
+	case contract.CodeOverloaded:
 		if c.excusedIf(c.hasLongQueue(at.coordinator, at.partition), longQueue) {
 			return true
 		}
@@ -228,13 +229,13 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 }
 
 // mayRefuseByClock reports whether a clock excuses the failure of a request that has used some nodes.
-func (w *facts) mayRefuseByClock(code core.Code, began time.Duration, nodes uint32) bool {
+func (w *facts) mayRefuseByClock(code contract.Code, began time.Duration, nodes uint32) bool {
 	since := max(0, began-clockComparison)
 	started := func(p *process) bool { return p.isIn(nodes) && max(p.servesSince, p.joinedAt, p.lastStallEnd) >= since }
 	uncompared := slices.ContainsFunc(w.nodes, started) || w.trouble.clockJumped > since
 	anyWrong := slices.ContainsFunc(w.nodes, func(p *process) bool { return w.trouble.hadWrongClock(p, since) })
-	return w.excusedIf(code == core.CodeWrongClock && anyWrong, clockRefusal) ||
-		w.excusedIf(code == core.CodeNotReady && uncompared, clockUncompared)
+	return w.excusedIf(code == contract.CodeWrongClock && anyWrong, clockRefusal) ||
+		w.excusedIf(code == contract.CodeNotReady && uncompared, clockUncompared)
 }
 
 // keepsPartition reports whether discarded ranges have replicas or hints of a request's partition.

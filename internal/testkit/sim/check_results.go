@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -37,7 +38,7 @@ func (c resultChecker) getDone(o *operation, r *core.Result) {
 	c.countEach(o)
 	shown, covered := c.history.lookUp("a get", k, &r.Set)
 	c.history.checkContext("a get", k, r.Context, covered)
-	if live := len(r.Set.Live()) > 0; !k.isTyped() && live != (r.Code == core.CodeOK) {
+	if live := len(r.Set.Live()) > 0; !k.isTyped() && live != (r.Code == contract.CodeOK) {
 		c.fail("reply", "a get of %s answers %v with live versions: %v", k.key, r.Code, live)
 	}
 	c.checkCovered(o, r, covered)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -73,7 +74,7 @@ func (s *story) acked(o *operation, dot version.Dot) *clientContext {
 	if o.write.context != nil {
 		c = o.write.context.clock
 	}
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
 	return s.w.clients[0].contexts[0]
 }
 
@@ -112,7 +113,7 @@ func TestCorrectHistoryPasses(t *testing.T) {
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(both, both, set))
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.emit(finished{get, &core.Result{Code: core.CodeOK, Set: both, Context: both.Clock}})
+	s.w.emit(finished{get, &core.Result{Code: contract.CodeOK, Set: both, Context: both.Clock}})
 	s.expect()
 }
 
@@ -127,7 +128,7 @@ func TestReadOfEachDatacentre(t *testing.T) {
 		get.options.Quorum, get.apart = core.QuorumEach, true
 		get.mustSee = s.w.history.mustSee(get, 2)
 		s.w.apart, s.w.datacentreLost = !lost, lost
-		s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
+		s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
 		s.expect(want...)
 	}
 }
@@ -144,7 +145,7 @@ func TestLostWrite(t *testing.T) {
 func TestReadVersionIsLost(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
-	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write")
 }
@@ -170,7 +171,7 @@ func TestPhantoms(t *testing.T) {
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten})
 	s.expect("phantom")
 }
 
@@ -180,7 +181,7 @@ func TestStrictQuorum(t *testing.T) {
 	s.acked(o, dot)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
+	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
 	s.expect("strict quorum")
 	if must := s.w.history.mustBeRead(s.k, 0, 1); !must.mints.IsEmpty() {
 		t.Errorf("a get with R=1 must find %v; want nothing, because the put had W=2 of 3 owners", must)
@@ -205,13 +206,13 @@ func TestSessions(t *testing.T) {
 	o, _, dot := s.put(version.Siblings{}, nil)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.seen = s.acked(o, dot)
-	s.w.emit(finished{get, &core.Result{Code: core.CodeStale}})
+	s.w.emit(finished{get, &core.Result{Code: contract.CodeStale}})
 	s.expect()
 	s.k.removed.Add(0)
-	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
+	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
 	s.expect()
 	s.k.removed = nil
-	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
+	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
 	s.expect("session")
 }
 
@@ -219,7 +220,7 @@ func TestSessions(t *testing.T) {
 func TestReducedQuorums(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
-	reduced := &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: version.DotClock(dot), Acknowledged: 1, Required: 2}
+	reduced := &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: version.DotClock(dot), Acknowledged: 1, Required: 2}
 	n1 := s.w.nodes[0]
 	n1.view = s.view()
 	a := &attempt{operation: o, began: s.w.now}
@@ -244,12 +245,12 @@ func TestContexts(t *testing.T) {
 	_, set, _ := s.put(version.Siblings{}, nil)
 	second, newer, _ := s.put(set, nil)
 	// The blind second put has not seen the first one.
-	resultChecker{s.w.facts}.writeDone(second, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: newer.Clock})
+	resultChecker{s.w.facts}.writeDone(second, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: newer.Clock})
 	s.expect("context")
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written})
 	s.expect("reply")
 }
 
@@ -269,9 +270,9 @@ func TestAnswersMustBeDurable(t *testing.T) {
 	n1.view = &core.View{Layouts: core.LayoutState{Live: []*ring.Layout{s.layout}, Phase: core.PhaseDone}}
 	get := s.w.clients[0].get(s.w, s.k)
 	n1.durable[0] = set
-	durabilityChecker{s.w.facts}.checkDurable(n1, get, &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	durabilityChecker{s.w.facts}.checkDurable(n1, get, &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock})
 	s.expect()
-	ok := &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: version.DotClock(dot)}
+	ok := &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: version.DotClock(dot)}
 	n2.durable[0] = set
 	durabilityChecker{s.w.facts}.checkDurable(n1, o, ok)
 	s.expect()
@@ -366,7 +367,7 @@ func TestResurrection(t *testing.T) {
 	s.remove(set, 0, 1, 2)
 	s.removeRecord(0)
 	s.expect()
-	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
 	s.expect("resurrection")
 
 	s = newStory(t) // without a removal
@@ -571,11 +572,11 @@ func TestMonotonicReads(t *testing.T) {
 		}
 		_, set, _ := s.put(version.Siblings{}, nil)
 		tombstone := s.remove(set)
-		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
+		resultChecker{h.facts}.getDone(get(), &core.Result{Code: contract.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
 		if removed {
 			h.markRemoved(s.k, tombstone)
 		}
-		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound})
+		resultChecker{h.facts}.getDone(get(), &core.Result{Code: contract.CodeNotFound})
 		if removed {
 			s.expect()
 		} else {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -22,11 +23,11 @@ func (c transactionChecker) observe(e event) {
 }
 
 func (c transactionChecker) checkConditions(wr *write, r *core.Result) {
-	t, stats, lost := wr.transaction(), &c.report.Stats.Transactions, r.Code == core.CodeConditionFailed
+	t, stats, lost := wr.transaction(), &c.report.Stats.Transactions, r.Code == contract.CodeConditionFailed
 	switch {
 	case lost:
 		stats.Changed++
-	case r.Code != core.CodeOK:
+	case r.Code != contract.CodeOK:
 		return
 	case len(wr.mints) == 0:
 		stats.Skipped++

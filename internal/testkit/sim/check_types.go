@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -82,12 +83,12 @@ func (c typeChecker) valueGetDone(o *operation, r *core.Result) {
 	covered, _ := k.CoveredBy(r.Context)
 	seen := k.Closure(covered)
 	e := k.expect(seen.Minus(k.ReplacedBy(seen)), seen)
-	code, want := core.CodeOK, e.fields[""]
+	code, want := contract.CodeOK, e.fields[""]
 	switch e.typ {
 	case types.None:
-		code = core.CodeNotFound
+		code = contract.CodeNotFound
 	case types.Set, types.Map:
-		code = core.CodeWrongType
+		code = contract.CodeWrongType
 	case types.Value:
 	}
 	got := ""

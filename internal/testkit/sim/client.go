@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -424,7 +425,7 @@ func (w *workload) chooseNode(c *client) *process {
 func (w *workload) submit(a *attempt) {
 	p, o := a.node, a.operation
 	if !p.up { // the connection is refused
-		w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.NotWritten})
+		w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.NotWritten})
 		return
 	}
 	a.gen, a.sent = p.gen, true
@@ -552,7 +553,7 @@ func (w *workload) expireAttempt(a *attempt) {
 		return
 	}
 	w.emit(timedOut{a})
-	w.finishAttempt(a, &core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
+	w.finishAttempt(a, &core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
 }
 
 // breakConnections ends the clients' connections to a process that has ended. Half of the
@@ -564,7 +565,7 @@ func (w *workload) breakConnections(p *process) {
 			w.oldestAttempt++
 		}
 		if !a.done && a.sent && a.node == p && !a.answered && w.clientRng.IntN(2) == 0 {
-			w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.Unknown})
+			w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.Unknown})
 		}
 	}
 }
@@ -581,7 +582,7 @@ func (w *workload) finishAttempt(a *attempt, r *core.Result) {
 		o.possiblyWritten = o.possiblyWritten || r.Outcome == core.Unknown
 		if w.shouldRetry(o, r) {
 			w.report.Stats.Retries++
-			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == core.CodeStopped || o.isSliced()
+			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == contract.CodeStopped || o.isSliced()
 			w.startAttempt(o)
 			return
 		}
@@ -626,4 +627,6 @@ func (w *workload) continueClient(o *operation, r *core.Result) {
 }
 
 // succeeded reports whether a read has a result, which may be that there is no value, or a write is acknowledged.
-func succeeded(r *core.Result) bool { return r.Code == core.CodeOK || r.Code == core.CodeNotFound }
+func succeeded(r *core.Result) bool {
+	return r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -35,7 +36,7 @@ func skewAfterPut(t *testing.T, owner, peer time.Duration) *fillStage {
 func medianClock(t *testing.T) string {
 	t.Helper()
 	s := skewAfterPut(t, 5*time.Hour, 10*time.Hour)
-	if code := s.get(s.a, true).Code; code != core.CodeOK {
+	if code := s.get(s.a, true).Code; code != contract.CodeOK {
 		return "the owner has dropped the value"
 	}
 	return s.end()
@@ -45,7 +46,7 @@ func medianClock(t *testing.T) string {
 func TestDropByMostClocksIsExcused(t *testing.T) {
 	s := skewAfterPut(t, 5*time.Hour, 5*time.Hour)
 	code := s.get(s.a, true).Code
-	if bad := s.end(); code != core.CodeNotFound || s.w.report.Stats.Excuses[mostClocksWrong] == 0 || bad != "" {
+	if bad := s.end(); code != contract.CodeNotFound || s.w.report.Stats.Excuses[mostClocksWrong] == 0 || bad != "" {
 		t.Errorf("the read ends with %v, the excuses are%v\nand the violations are %v", code, &s.w.report.Stats.Excuses, bad)
 	}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -44,7 +45,7 @@ func (w *workload) answerCollectionList(p *process, all []*attempt, reply *core.
 		case page.Done || slices.Compare(page.Through.Bytes(), rows.Collection.Bytes()) > 0:
 			result.Page = &core.Page{Done: true}
 		default: // another page would have it
-			result.Page, result.Code = nil, core.CodeTimeout
+			result.Page, result.Code = nil, contract.CodeTimeout
 		}
 	}
 	w.answerRows(p, all, rows, &result)
@@ -53,7 +54,7 @@ func (w *workload) answerCollectionList(p *process, all []*attempt, reply *core.
 // deleteListed deletes a row that a range has found. A node overwrites it, and DeleteRange in Go uses the context of a value.
 func (w *workload) deleteListed(read *operation, r *core.Result) {
 	c, k := read.client, read.key
-	found := r.Code == core.CodeOK && len(r.Set.Live()) > 0
+	found := r.Code == contract.CodeOK && len(r.Set.Live()) > 0
 	mustWait := k.mixed != nil && k.mixed.inTurn && k.mixed.running > 0
 	if !found || mustWait || w.healing || w.isKeyIdle(k.index) {
 		w.wakeClient(c, c.drawPause())

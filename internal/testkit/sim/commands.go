@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -240,7 +241,7 @@ func (o *operation) listed(r *core.Result) {
 	case r.Page == nil:
 		return
 	case !r.Page.Done && r.Page.Through.Compare(o.key.stored()) < 0: // another page would have it
-		r.Code = core.CodeTimeout
+		r.Code = contract.CodeTimeout
 		return
 	}
 	for _, item := range r.Page.Items {
@@ -359,7 +360,7 @@ func onlyIfExists(o *operation) *operation {
 
 // isSkipped reports whether a write has found nothing, and so has written nothing.
 func (o *operation) isSkipped(r *core.Result) bool {
-	return o.options.IfExists && r.Code == core.CodeNotFound
+	return o.options.IfExists && r.Code == contract.CodeNotFound
 }
 
 func (d *drawing) removeAll(previous bool) *operation {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -308,7 +309,7 @@ func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.
 		b.shapes[shape] = b.name
 	}
 	set := recordedKey(q.Key.String())
-	return core.Result{Code: core.CodeOK, Outcome: core.Written, Set: set, Context: set.Clock, Page: &core.Page{Done: true}}
+	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Set: set, Context: set.Clock, Page: &core.Page{Done: true}}
 }
 
 // recordedKey returns what a recorder has under a key.
@@ -338,8 +339,8 @@ func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.Resul
 func (b *recorder) Process() {}
 
 // Refuses implements rules.Backend.
-func (b *recorder) Refuses(core.Connection, core.Op, core.Key, time.Duration) core.Code {
-	return core.CodeOK
+func (b *recorder) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+	return contract.CodeOK
 }
 
 // Status implements rules.Backend.

@@ -5,17 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // crowd lets many callers overwrite keys at the first node, each a few times in sequence. The cluster has five nodes, so some writes
 // are forwarded. Its disks are so slow that the node answers about 500 requests a second. It returns how often each code was the result, and the longest time of a request.
-func crowd(t *testing.T, callers, each int) (results map[core.Code]int, slowest time.Duration) {
+func crowd(t *testing.T, callers, each int) (results map[contract.Code]int, slowest time.Duration) {
 	t.Helper()
 	c := NewCluster(1, 5, nil)
 	c.w.plan.Fsync = 30 * time.Millisecond
-	results = map[core.Code]int{}
+	results = map[contract.Code]int{}
 	var keys []*keyHistory
 	for i := range callers {
 		keys = append(keys, c.w.load.addKey(fmt.Sprint("k", i)))
@@ -25,7 +26,7 @@ func crowd(t *testing.T, callers, each int) (results map[core.Code]int, slowest 
 		began := c.Now()
 		err := c.Submit(Request{Op: core.OpPut, Key: string(k.key), Value: fmt.Sprint(k.index, "/", left), Overwrite: true}, func(r *core.Result) {
 			results[r.Code]++
-			if slowest = max(slowest, c.Now()-began); r.Code != core.CodeOK && r.Outcome != core.NotWritten {
+			if slowest = max(slowest, c.Now()-began); r.Code != contract.CodeOK && r.Outcome != core.NotWritten {
 				t.Errorf("a put ends with %v and the outcome %v", r.Code, r.Outcome)
 			}
 			if left > 1 {
@@ -51,7 +52,7 @@ func crowd(t *testing.T, callers, each int) (results map[core.Code]int, slowest 
 func TestCrowdIsSlowedDown(t *testing.T) {
 	long.Only(t)
 	const callers, each = 600, 3
-	if results, slowest := crowd(t, callers, each); results[core.CodeOK] != callers*each || slowest < defaultRequest/2 {
+	if results, slowest := crowd(t, callers, each); results[contract.CodeOK] != callers*each || slowest < defaultRequest/2 {
 		t.Errorf("the results are %v, and the slowest took %v", results, slowest)
 	}
 }
@@ -61,7 +62,7 @@ func TestCrowdAboveCapacityIsRefused(t *testing.T) {
 	long.Only(t)
 	const callers = 2500
 	results, slowest := crowd(t, callers, 1)
-	if ok, refused := results[core.CodeOK], results[core.CodeOverloaded]; ok < callers/3 || refused == 0 || ok+refused != callers || slowest > defaultRequest {
+	if ok, refused := results[contract.CodeOK], results[contract.CodeOverloaded]; ok < callers/3 || refused == 0 || ok+refused != callers || slowest > defaultRequest {
 		t.Errorf("the results are %v, and the slowest took %v", results, slowest)
 	}
 }

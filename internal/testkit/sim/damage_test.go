@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -40,7 +41,7 @@ func damagedBlockRead(t *testing.T) string {
 	s.damage(s.a, core.NewKey([]byte("k")).Data(), unreadable)
 	mayStop := s.refusal(s.c, core.StopNode, s.b) == ""
 	s.cutPower(s.w.nodes[s.b])
-	if r := s.get(s.c, true); r.Code == core.CodeNotFound || mayStop {
+	if r := s.get(s.c, true); r.Code == contract.CodeNotFound || mayStop {
 		return fmt.Sprintf("without B a strict read ends with %v; B may stop: %v", r.Code, mayStop)
 	}
 	s.cutPower(s.w.nodes[s.a])
@@ -53,7 +54,7 @@ func damagedBlockRead(t *testing.T) string {
 	s.noPulls = false
 	s.awaitFilled(s.a)
 	s.cutPower(s.w.nodes[s.b])
-	if r := s.get(s.c, true); r.Code != core.CodeOK {
+	if r := s.get(s.c, true); r.Code != contract.CodeOK {
 		return fmt.Sprintf("after the copy a strict read without B ends with %v", r.Code)
 	}
 	s.w.start(s.w.nodes[s.b])
@@ -100,7 +101,7 @@ func searchBesideKept(t *testing.T) string {
 	s.put(s.a, true)
 	s.discardAtAllOwners()
 	for _, node := range []int{s.a, s.f} {
-		if code := s.do(Request{Node: node, Op: core.OpGet, Key: "k", Seen: true}); code != core.CodeStale {
+		if code := s.do(Request{Node: node, Op: core.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
 			return fmt.Sprintf("the read ends with %v", code)
 		}
 	}
@@ -126,7 +127,7 @@ func (s *fillStage) replaceAndSalvage() string {
 	s.cutPower(s.w.nodes[s.c]) // its stored progress must not end the wait
 	s.w.start(s.w.nodes[s.c])
 	s.run(time.Minute)
-	if r, a, c := s.get(s.c, true), s.fill(s.a), s.fill(s.c); r.Code == core.CodeNotFound || a.Kept != core.KeptNeeded || c.Left != 1 {
+	if r, a, c := s.get(s.c, true), s.fill(s.a), s.fill(s.c); r.Code == contract.CodeNotFound || a.Kept != core.KeptNeeded || c.Left != 1 {
 		return fmt.Sprintf("a strict read ends with %v; A reports %+v, and C %+v", r.Code, a, c)
 	}
 	s.w.salvage(s.w.nodes[s.a])
@@ -160,7 +161,7 @@ func reapBesideKept(t *testing.T) string {
 	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
 	s.run(2 * s.w.plan.removalTime())
 	s.w.salvage(s.w.nodes[s.f])
-	if s.run(time.Minute); s.get(s.a, true).Code != core.CodeNotFound {
+	if s.run(time.Minute); s.get(s.a, true).Code != contract.CodeNotFound {
 		return "the salvage has brought a deleted value back"
 	}
 	return s.end()

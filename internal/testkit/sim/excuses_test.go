@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -116,7 +117,7 @@ func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
 	s.noRepairs = false
 	s.isolate(false, s.a)
 	s.run(4 * changeTime)
-	if got := s.get(s.b, true); got.Code != core.CodeOK || len(s.Violations()) > 0 {
+	if got := s.get(s.b, true); got.Code != contract.CodeOK || len(s.Violations()) > 0 {
 		t.Errorf("a later get ends with %v, and the violations are %v", got.Code, s.Violations())
 	}
 }

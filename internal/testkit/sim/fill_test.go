@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -90,7 +91,7 @@ func (s *fillStage) holds(e *core.Envelope) time.Duration {
 func (s *fillStage) put(node int, strict bool, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
-	if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Strict: strict}); code != core.CodeOK {
+	if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Strict: strict}); code != contract.CodeOK {
 		s.t.Fatalf("the put ends with %v", code)
 	}
 	s.run(3 * time.Second)
@@ -171,24 +172,24 @@ func emptyDiskRead(t *testing.T) string {
 			return 0
 		}
 		for _, strict := range []bool{true, false} {
-			if r := s.get(node, strict); r.Code != core.CodeOK || r.Fallbacks != 0 {
+			if r := s.get(node, strict); r.Code != contract.CodeOK || r.Fallbacks != 0 {
 				return fmt.Sprintf("while B is slow, a read ends with %v and %d fallbacks", r.Code, r.Fallbacks)
 			}
 		}
 	}
 	s.cutPower(s.w.nodes[s.b])
 	for _, node := range []int{s.a, s.c} {
-		if r := s.get(node, true); r.Code == core.CodeNotFound || r.Acknowledged != 1 {
+		if r := s.get(node, true); r.Code == contract.CodeNotFound || r.Acknowledged != 1 {
 			return fmt.Sprintf("without B a strict read ends with %v and %d votes", r.Code, r.Acknowledged)
 		}
-		if r := s.get(node, false); r.Code != core.CodeNotFound || r.Fallbacks != 1 || r.Unfilled != 1 {
+		if r := s.get(node, false); r.Code != contract.CodeNotFound || r.Fallbacks != 1 || r.Unfilled != 1 {
 			return fmt.Sprintf("without B a sloppy read ends with %+v", r)
 		}
 	}
-	if code := s.do(Request{Client: 2, Node: s.a, Op: core.OpDelete, Key: "k", Strict: true}); code == core.CodeOK {
+	if code := s.do(Request{Client: 2, Node: s.a, Op: core.OpDelete, Key: "k", Strict: true}); code == contract.CodeOK {
 		return "without B a strict delete is acknowledged"
 	}
-	if code := s.do(Request{Client: 3, Node: s.c, Op: core.OpPut, Key: "k", Value: "y", Strict: true}); code != core.CodeOK {
+	if code := s.do(Request{Client: 3, Node: s.c, Op: core.OpPut, Key: "k", Value: "y", Strict: true}); code != contract.CodeOK {
 		return fmt.Sprintf("the vote of A does not count for a write: %v", code)
 	}
 	return s.end()
@@ -203,7 +204,7 @@ func emptyDiskOverwrite(t *testing.T) string {
 	s.replace(s.a)
 	s.cut(s.b, []int{s.a, s.c}, true)
 	for _, node := range []int{s.a, s.c} {
-		if s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}) == core.CodeOK {
+		if s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}) == contract.CodeOK {
 			return "a strict overwrite is acknowledged, and x stays"
 		}
 	}
@@ -215,7 +216,7 @@ func emptyDiskOverwrite(t *testing.T) string {
 		}
 		return 0
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "z", Overwrite: true}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "z", Overwrite: true}); code != contract.CodeOK {
 		return fmt.Sprintf("a sloppy overwrite ends with %v", code)
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
@@ -239,7 +240,7 @@ func slowDiskOverwrite(t *testing.T) string {
 		}
 		return 0
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != contract.CodeOK {
 		return fmt.Sprintf("the overwrite ends with %v", code)
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
@@ -320,7 +321,7 @@ func refillOldVote(t *testing.T) string {
 		}
 		return 0
 	}
-	var code core.Code
+	var code contract.Code
 	if err := s.Submit(Request{Node: s.c, Op: core.OpPut, Key: "k", Value: "x", Strict: true}, func(r *core.Result) { code = r.Code }); err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +330,7 @@ func refillOldVote(t *testing.T) string {
 	s.await("the answer", func() bool { return code != 0 })
 	s.awaitFilled(s.a)
 	s.cut(s.a, []int{s.b, s.c}, true)
-	if r := s.get(s.a, true); code != core.CodeOK || r.Code != core.CodeOK {
+	if r := s.get(s.a, true); code != contract.CodeOK || r.Code != contract.CodeOK {
 		return fmt.Sprintf("the put ends with %v, and a later strict read with %v", code, r.Code)
 	}
 	return ""
@@ -396,7 +397,7 @@ func lostHintThenStop(t *testing.T) string {
 	s := newFillStage(t, manualPlan(1, 4))
 	// A crash right after the answer loses the marker for the owner that has no hint.
 	s.cut(s.a, []int{s.b, s.c}, true)
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	s.cutPower(s.w.nodes[s.a])

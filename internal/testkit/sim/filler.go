@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -119,17 +120,17 @@ func (f *filler) fill() fillStep {
 		written++
 		k := f.newKey(pick(f.rng, databases...), size)
 		f.send(k.put(), func(r *core.Result) {
-			k.mustStay = r.Code == core.CodeOK && k.database == core.DefaultDatabase // a read of an ordinary key may miss a hint
+			k.mustStay = r.Code == contract.CodeOK && k.database == core.DefaultDatabase // a read of an ordinary key may miss a hint
 			k.deleted = r.Outcome == core.NotWritten
-			if r.Code == core.CodeOK {
+			if r.Code == contract.CodeOK {
 				refusals = 0
 			}
-			if r.Code == core.CodeStorageFull {
+			if r.Code == contract.CodeStorageFull {
 				if refusals++; refusals == fillRefusals {
 					f.checkStatus(began)
 				}
 			}
-			done(r.Code == core.CodeOK)
+			done(r.Code == contract.CodeOK)
 		})
 		return true
 	}
@@ -168,7 +169,7 @@ func (f *filler) eachKey(request func(*fillerKey) *core.Request, answered func(*
 		left = left[1:]
 		f.send(request(k), func(r *core.Result) {
 			answered(k, r)
-			done(r.Code == core.CodeOK || r.Code == core.CodeNotFound || r.Code == core.CodeStorageFull)
+			done(r.Code == contract.CodeOK || r.Code == contract.CodeNotFound || r.Code == contract.CodeStorageFull)
 		})
 		return true
 	}
@@ -189,17 +190,17 @@ func (f *filler) deleteAll() fillStep {
 	return f.eachKey(func(k *fillerKey) *core.Request {
 		k.mustStay = false
 		return k.delete()
-	}, func(k *fillerKey, r *core.Result) { k.deleted = r.Code == core.CodeOK })
+	}, func(k *fillerKey, r *core.Result) { k.deleted = r.Code == contract.CodeOK })
 }
 
 // send sends a request to a random node. answered gets the result, or a timeout if the node does not answer.
 func (f *filler) send(q *core.Request, answered func(*core.Result)) {
 	w, p := f.w, f.w.nodes[f.rng.IntN(f.w.startedNodes)]
 	to := &fillerReply{world: w, answered: answered}
-	w.queue.push(w.now+w.plan.RequestTimeout+time.Second, func() { to.end(core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}) })
+	w.queue.push(w.now+w.plan.RequestTimeout+time.Second, func() { to.end(core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}) })
 	w.arriveAt(p, w.now+drawTime(f.rng, 2*w.plan.Latency), func() {
 		if !p.up || !p.joined { // a node that has not joined is a cluster of its own
-			to.end(core.NotExecuted(core.CodeNotReady))
+			to.end(core.NotExecuted(contract.CodeNotReady))
 			return
 		}
 		q.To, q.Arrived, q.Deadline = to, w.mono(p), w.mono(p)+w.plan.RequestTimeout
@@ -232,7 +233,7 @@ func (f *filler) checkEnd() {
 	w.runUntil(w.now + w.settleTimeout())
 	f.await(nil)
 	f.await(f.eachKey((*fillerKey).get, func(k *fillerKey, r *core.Result) {
-		isAnswer := r.Code == core.CodeOK || r.Code == core.CodeNotFound
+		isAnswer := r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
 		if k.mustStay && isAnswer && !bytes.Equal(r.Guarded.Data, k.value) {
 			w.fail("lost write", "the guarded key %s has lost its value", k.name)
 		}
@@ -277,7 +278,7 @@ func (f *filler) checkWrites() {
 	w := f.w
 	for _, database := range []uint8{0, 1, fillerCache} {
 		f.send(f.newKey(database, 1000).put(), func(r *core.Result) {
-			if r.Code == core.CodeStorageFull {
+			if r.Code == contract.CodeStorageFull {
 				w.fail("space", "database %d refuses a write after all keys were deleted", database)
 			}
 		})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -295,7 +296,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 	g.calls, call.key.calls = append(g.calls, call), append(call.key.calls, call)
 	w.arriveAt(p, arrives, func() {
 		if !p.up {
-			g.finish(call, core.NotExecuted(core.CodeStopped))
+			g.finish(call, core.NotExecuted(contract.CodeStopped))
 			return
 		}
 		if call.gen = p.gen; call.lifetime != 0 {
@@ -315,7 +316,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		if !call.answered && call.gen == p.gen && p.up && p.lastStallEnd < call.began {
 			w.fail("deadline", "%v has not answered %v of %v, request %d, by its deadline", p.id, call.op, call.key.key(), number)
 		}
-		g.finish(call, core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
+		g.finish(call, core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
 	})
 }
 
@@ -422,13 +423,13 @@ func (g *guardedRun) finish(call *guardedCall, r core.Result) {
 	}
 	call.ended, call.result = g.w.now, r
 	switch {
-	case r.Code == core.CodeNoMajority:
+	case r.Code == contract.CodeNoMajority:
 		g.stats.Refused++
 	case call.op == core.OpGuardedGet && r.Guarded != nil:
 		g.stats.Reads++
 	case r.Outcome == core.Written:
 		g.stats.Won++
-	case r.Code == core.CodeConditionFailed:
+	case r.Code == contract.CodeConditionFailed:
 		g.stats.Lost++
 	}
 	if call.then != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -236,7 +237,7 @@ func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
 			continue
 		}
 		late := call.began - origin.ended - origin.lifetime
-		if origin.result.Code == core.CodeOK && late > expiryDelay && g.disks.changed < origin.began && g.w.undisturbedSince(origin.began) {
+		if origin.result.Code == contract.CodeOK && late > expiryDelay && g.disks.changed < origin.began && g.w.undisturbedSince(origin.began) {
 			g.w.fail("expiry", "%v has a value %v after its TTL of %v", call.key.key(), late, origin.lifetime)
 		}
 		return
@@ -366,7 +367,7 @@ func (g *guardedRun) isChanging() bool {
 
 // mustSucceed reads or deletes a key, and reports whether one of some tries has succeeded.
 func (g *guardedRun) mustSucceed(k *guardedKey, op core.Op) bool {
-	w, code := g.w, core.CodeOK
+	w, code := g.w, contract.CodeOK
 	for range 5 {
 		call := &guardedCall{key: k, op: op}
 		g.begin(call, w.load.chooseNode(&client{rng: g.rng}), longestRequest)

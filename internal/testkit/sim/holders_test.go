@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -75,14 +76,14 @@ func (s *holderStage) isolateF(cut bool) {
 }
 
 // writeAtF writes x with W=1, when F has noticed whom it cannot reach.
-func (s *holderStage) writeAtF() core.Code {
+func (s *holderStage) writeAtF() contract.Code {
 	s.run(time.Minute)
 	return s.do(Request{Node: s.f, Op: core.OpPut, Key: "k", Value: "x", Quorum: 1})
 }
 
-func (s *holderStage) expectOK(what string, code core.Code) {
+func (s *holderStage) expectOK(what string, code contract.Code) {
 	s.t.Helper()
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		s.t.Fatalf("%s ends with %v", what, code)
 	}
 }
@@ -139,7 +140,7 @@ func storeAnywhere(t *testing.T) string {
 	s.must(s.Kill(s.b))
 	s.expectOK("the put through H", s.writeAtF())
 	s.isolateF(true)
-	if s.writeAtF() == core.CodeOK {
+	if s.writeAtF() == contract.CodeOK {
 		return fmt.Sprint("F takes a write alone: ", s.Violations())
 	}
 	return s.end()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -38,7 +39,7 @@ func (s stage) await(what string, happened func() bool) {
 }
 
 // do sends a request, and returns the code of its result.
-func (s stage) do(r Request) (code core.Code) {
+func (s stage) do(r Request) (code contract.Code) {
 	s.t.Helper()
 	done := false
 	if err := s.Submit(r, func(res *core.Result) { code, done = res.Code, true }); err != nil {
@@ -96,7 +97,7 @@ func oneSuccessor(t *testing.T) string {
 	s.delayPlans(list)
 	s.cut(a, []int{b, c, g}, true)
 	s.cut(f, []int{b, c, g}, true)
-	if code := s.do(Request{Node: a, Op: core.OpPut, Key: "k", Value: "x"}); code != core.CodeOK {
+	if code := s.do(Request{Node: a, Op: core.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	s.leave(g)

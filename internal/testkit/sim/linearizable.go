@@ -8,6 +8,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -114,7 +115,7 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case r.Outcome == core.Written:
 			e.kind, e.versions = wins, []uint64{r.Guarded.Version}
 			all = append(all, e)
-		case r.Code == core.CodeConditionFailed:
+		case r.Code == contract.CodeConditionFailed:
 			e.seen = *r.Guarded
 			all = append(all, e, effect{call: c, kind: loses, from: e.from, until: e.until})
 		case r.Guarded != nil:

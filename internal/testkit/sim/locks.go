@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -63,7 +64,7 @@ func (g *guardedRun) hold(l *locker, k *guardedKey, ttl time.Duration, write cor
 	write.Value.TTL = ttl
 	call := &guardedCall{key: k, op: core.OpGuardedWrite, write: write, lifetime: ttl}
 	call.then = func(r core.Result) {
-		if r.Code != core.CodeOK || w.now >= call.began+ttl || k.retiredAt != 0 {
+		if r.Code != contract.CodeOK || w.now >= call.began+ttl || k.retiredAt != 0 {
 			g.tryLater(l)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -152,7 +153,7 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		l.clients++
 		switch {
 		case p.stopping && l.shard != nil:
-			out.Replies = append(out.Replies, core.Reply{Request: in, Result: core.NotExecuted(core.CodeStopped)})
+			out.Replies = append(out.Replies, core.Reply{Request: in, Result: core.NotExecuted(contract.CodeStopped)})
 		case in.Guarded != nil && in.To == nil:
 			w.guarded.submit(p, l, now, in)
 		default:

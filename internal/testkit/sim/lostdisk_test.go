@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -198,7 +199,7 @@ func TestOldCopyWhileAReadRuns(t *testing.T) {
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
 	s.w.replaceDisk(s.w.nodes[0], table{{key: core.ControlKey("identity")}})
 	s.allowExcuses()
-	if must := s.w.due(s.w.stillOwed(get, &core.Result{Code: core.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
+	if must := s.w.due(s.w.stillOwed(get, &core.Result{Code: contract.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
 		t.Errorf("the read must find %v, although the copy lacks it", must)
 	}
 }

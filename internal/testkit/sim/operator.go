@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -238,7 +239,7 @@ func (w *crew) askWithoutWaiting(p *process, c *core.Change) {
 func (w *crew) changeAnswered(p *process, r *core.Reply) {
 	o := w.operators[int(r.Request.Req&^changeReq)>>16]
 	w.trace.printf(w.now, "%v answers an operator: %v %s", p.id, r.Result.Code, r.Detail)
-	if r.Result.Code != core.CodeOK {
+	if r.Result.Code != contract.CodeOK {
 		w.report.Stats.Operators.Refused++
 		o.force = o.force || strings.Contains(r.Detail, "--force") && w.rng.IntN(2) == 0
 		return

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -379,7 +380,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 		}
 	}
 	job.Done = func(result batch.Result) {
-		if result.Code == core.CodeOK && result.Reply.Kind == onekey.KindDiscarded {
+		if result.Code == contract.CodeOK && result.Reply.Kind == onekey.KindDiscarded {
 			r.runAgain(redisServer{p, k.pace}, job, result.Reply.UnreadKeys())
 			return
 		}
@@ -387,7 +388,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	}
 	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(redisServer{p, k.pace}, job) })
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
-		finish(batch.Result{Result: core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}})
+		finish(batch.Result{Result: core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}})
 	})
 }
 
@@ -415,10 +416,10 @@ func (r *redisRun) after(n *redisNode, d time.Duration, do func()) {
 func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *batch.Result) {
 	call.ended = r.w.now
 	switch reply := result.Reply; {
-	case result.Code != core.CodeOK && result.Outcome == core.Unknown && !readOnly:
+	case result.Code != contract.CodeOK && result.Outcome == core.Unknown && !readOnly:
 		k.unknown++
 		r.stats.Unknown++
-	case result.Code != core.CodeOK, reply.Aborts: // scripts have a limit in real time
+	case result.Code != contract.CodeOK, reply.Aborts: // scripts have a limit in real time
 		call.outcome = redisFailed
 	case reply.Kind == onekey.KindNullArray:
 		call.outcome = redisReplied
@@ -447,7 +448,7 @@ func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 // add gives a job to the queue of its keys in a process, as batch.Runner does.
 func (r *redisRun) add(s redisServer, job *batch.Job) {
 	if !s.p.up { // the connection is refused
-		job.Done(batch.Result{Result: core.NotExecuted(core.CodeStopped)})
+		job.Done(batch.Result{Result: core.NotExecuted(contract.CodeStopped)})
 		return
 	}
 	job.Arrived = r.w.mono(s.p) - job.Spent

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -202,11 +203,11 @@ func (s *Stats) result(o *operation, r *core.Result) {
 	switch {
 	case isReduced(r):
 		s.Reduced.count(o)
-	case r.Code == core.CodeStale:
+	case r.Code == contract.CodeStale:
 		s.Sessions.Stale++
-	case r.Code == core.CodeStorageFull && r.Outcome == core.NotWritten:
+	case r.Code == contract.CodeStorageFull && r.Outcome == core.NotWritten:
 		s.Space.NotWritten++
-	case r.Code == core.CodeStorageFull:
+	case r.Code == contract.CodeStorageFull:
 		s.Space.Unknown++
 	}
 	name := o.op.String() + " " + r.Code.String()

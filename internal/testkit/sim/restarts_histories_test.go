@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -131,7 +132,7 @@ func (r *rack) mustWrite(op core.Op, keys []rackKey) []rackKey {
 }
 
 func (r *rack) mustChange(c core.Change) {
-	if reply := r.change(r.w.nodes[0], c); reply.Result.Code != core.CodeOK {
+	if reply := r.change(r.w.nodes[0], c); reply.Result.Code != contract.CodeOK {
 		r.failf("[history] %v ends with %v: %s", c.Kind, reply.Result.Code, reply.Detail)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -83,7 +84,7 @@ func (r *rack) sendAll(op core.Op, keys []rackKey) (replies []*rackReply) {
 // write puts or deletes keys, and returns those whose write was acknowledged.
 func (r *rack) write(op core.Op, keys []rackKey) (acknowledged []rackKey) {
 	for i, reply := range r.sendAll(op, keys) {
-		if k := keys[i]; reply.Result.Code == core.CodeOK {
+		if k := keys[i]; reply.Result.Code == contract.CodeOK {
 			k.deleted = op == core.OpDelete
 			acknowledged = append(acknowledged, k)
 		}
@@ -149,7 +150,7 @@ func (r *rack) checkKeys(survivors []uint64, anyMember bool) {
 		k, result := &r.keys[i], &reply.Result
 		deleteIsLost := !anyMember || survives(k.withValue) && !survives(k.withTombstone)
 		switch {
-		case result.Code != core.CodeOK && result.Code != core.CodeNotFound:
+		case result.Code != contract.CodeOK && result.Code != contract.CodeNotFound:
 			r.failf("[serving] a read of %v ends with %v", k, result.Code)
 		case k.deleted && k.isShownBy(result) && !deleteIsLost:
 			r.failf("[resurrection] %v is back", k)

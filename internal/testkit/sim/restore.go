@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -87,7 +88,7 @@ func (w *workload) submitSlice(p *process, slice []*attempt) {
 	r := &core.Request{Req: core.ReqID(slice[0].number), Op: core.OpRestoreSlice, Arrived: w.mono(p), Deadline: w.mono(p) + longestRequest}
 	for _, a := range slice {
 		if !p.up { // the connection is refused
-			w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.NotWritten})
+			w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.NotWritten})
 			continue
 		}
 		a.gen, a.sent = p.gen, true

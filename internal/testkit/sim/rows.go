@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -108,7 +109,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
-				w.finishAttempt(a, &core.Result{Code: core.CodeStopped})
+				w.finishAttempt(a, &core.Result{Code: contract.CodeStopped})
 			}
 		}
 		if p.up {
@@ -172,7 +173,7 @@ func (w *workload) answerRows(p *process, all []*attempt, rows *core.RowRange, r
 // takeRow turns the result of a range into that of a get of one row.
 func (w *workload) takeRow(p *process, k *keyHistory, rows *core.RowRange, page *core.Page, r *core.Result) {
 	if !page.Done && new(rows.Behind(page.Through.SortKey())).Has(k.row) { // another page would have it
-		r.Code = core.CodeTimeout
+		r.Code = contract.CodeTimeout
 		return
 	}
 	if i := slices.IndexFunc(page.Items, func(it core.Item) bool { return it.Key.Equal(k.row) }); i >= 0 {
@@ -182,6 +183,6 @@ func (w *workload) takeRow(p *process, k *keyHistory, rows *core.RowRange, page 
 		return
 	}
 	if r.Set, _ = types.AsValues(r.Set, int64(w.wall(p))); len(r.Set.Live()) == 0 {
-		r.Code = core.CodeNotFound
+		r.Code = contract.CodeNotFound
 	}
 }

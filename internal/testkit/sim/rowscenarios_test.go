@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -76,7 +77,7 @@ func newRowStage(t *testing.T, nodes int) *rowStage {
 func (s *rowStage) write(node int, op core.Op, row string, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
-	if code := s.do(Request{Node: node, Op: op, Key: "k/" + row, Value: s.value, Strict: true, Quorum: Replicas - len(missing)}); code != core.CodeOK {
+	if code := s.do(Request{Node: node, Op: op, Key: "k/" + row, Value: s.value, Strict: true, Quorum: Replicas - len(missing)}); code != contract.CodeOK {
 		s.t.Fatalf("the write ends with %v", code)
 	}
 	s.run(3 * time.Second)
@@ -98,7 +99,7 @@ func (s *rowStage) ask(node int, r *core.Request) core.Result {
 	w, p, kept := s.w, s.w.nodes[node], new(keptResult)
 	r.To, r.Arrived, r.Deadline = kept, w.mono(p), w.mono(p)+watchTimeout
 	w.input(p, w.shardOf(p, r.Position()), r)
-	if s.await("the answer", func() bool { return kept.Code != 0 }); kept.Code != core.CodeOK {
+	if s.await("the answer", func() bool { return kept.Code != 0 }); kept.Code != contract.CodeOK {
 		s.t.Fatalf("the %v ends with %v", r.Op, kept.Code)
 	}
 	return kept.Result
@@ -212,7 +213,7 @@ func stageWithHintedRow(t *testing.T) *rowStage {
 	s.cut(s.f, s.list[:3], true)
 	s.cut(s.list[4], s.list[:3], true)
 	s.run(time.Minute)
-	if code := s.do(Request{Node: s.f, Op: core.OpPut, Key: "k/1", Value: "x"}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.f, Op: core.OpPut, Key: "k/1", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	return s
@@ -391,7 +392,7 @@ func watchLoneSource(t *testing.T) string {
 	s.follow(s.a, "", false)
 	s.cut(s.a, []int{s.b, s.c}, true)
 	s.run(10 * time.Minute)
-	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/1", Value: "x", Strict: true}); code != core.CodeOK {
+	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/1", Value: "x", Strict: true}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	return s.catchUp(s.f, "1")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -79,12 +80,12 @@ func TestWriteByLayoutOfSnapshotIsExcused(t *testing.T) {
 // missUntilReconnected expects that a strict read through a node misses k with an excuse, and finds k when A is back.
 func (s *fillStage) missUntilReconnected(node int) {
 	s.t.Helper()
-	if got := s.get(node, true); got.Code != core.CodeNotFound {
+	if got := s.get(node, true); got.Code != contract.CodeNotFound {
 		s.t.Fatalf("while A is isolated, a get ends with %v", got.Code)
 	}
 	s.reconnect(s.a)
 	s.run(2 * time.Minute)
-	if got := s.get(node, true); got.Code != core.CodeOK {
+	if got := s.get(node, true); got.Code != contract.CodeOK {
 		s.t.Errorf("a later get ends with %v", got.Code)
 	}
 	if found, n := s.end(), s.w.report.Stats.Excuses[recentCopy]; n != 1 || found != "" {

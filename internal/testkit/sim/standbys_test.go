@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -144,7 +145,7 @@ func watchBusyPrefix(t *testing.T) string {
 	s.watch.Prefix = []byte("1")
 	s.follow(s.a, "", false)
 	for row := range strings.FieldsSeq("10 2 11 11 11 11 11 11 11 11") {
-		if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k/" + row, Value: "x"}); code != core.CodeOK {
+		if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k/" + row, Value: "x"}); code != contract.CodeOK {
 			t.Fatalf("the put ends with %v", code)
 		}
 	}
@@ -178,12 +179,12 @@ func watchCrowd(t *testing.T) string {
 		w.input(p, w.shardOf(p, r.Position()), r)
 	}
 	s.run(200 * time.Millisecond)
-	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/2", Value: "x"}); code != core.CodeOK || results[0].Code != 0 {
+	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/2", Value: "x"}); code != contract.CodeOK || results[0].Code != 0 {
 		return fmt.Sprintf("the put ends with %v, when the first watcher has the code %v", code, results[0].Code)
 	}
 	s.run(watchTimeout)
 	for i := range results {
-		if r := &results[i]; r.Code != core.CodeOK || r.Events.Reset {
+		if r := &results[i]; r.Code != contract.CodeOK || r.Events.Reset {
 			return fmt.Sprintf("a watcher gets %v, %+v", r.Code, r.Events)
 		}
 	}

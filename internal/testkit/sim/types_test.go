@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -31,7 +32,7 @@ func (s *story) execute(o *operation, n id.Node, start uint64, set version.Sibli
 	s.t.Helper()
 	stamp := types.Stamp{ID: o.write.id, Actor: version.Actor{Node: n, Epoch: version.Epoch{Start: start, Seq: 1}}, Wall: int64(epoch + s.w.now)}
 	r, code := o.write.update.Apply(set, stamp)
-	if code != core.CodeOK {
+	if code != contract.CodeOK {
 		s.t.Fatal(code)
 	}
 	s.w.history.records++
@@ -42,7 +43,7 @@ func (s *story) execute(o *operation, n id.Node, start uint64, set version.Sibli
 
 // updated acknowledges an update.
 func (s *story) updated(o *operation, r *types.Result) {
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: r.Set.Clock, Number: r.Number})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: r.Set.Clock, Number: r.Number})
 }
 
 func newCounterStory(t *testing.T) *story {
@@ -129,6 +130,6 @@ func TestPartOfCounter(t *testing.T) {
 	}
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
-	s.w.emit(finished{o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock}})
+	s.w.emit(finished{o, &core.Result{Code: contract.CodeOK, Set: got, Context: got.Clock}})
 	s.expect("false sibling")
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -26,7 +27,7 @@ type join struct {
 // Join makes this node a member of its seeds' cluster. The reply comes when the node has
 // stored the cluster, members and layouts durably, or has failed to join.
 func (jn *Joiner) Join(now core.Now, j *core.Request, out *core.Out) {
-	if code, why := jn.checkJoin(j); code != core.CodeOK {
+	if code, why := jn.checkJoin(j); code != contract.CodeOK {
 		out.Replies = append(out.Replies, core.Reply{Request: j, Result: core.Result{Code: code}, Detail: why})
 		return
 	}
@@ -40,20 +41,20 @@ func (jn *Joiner) Join(now core.Now, j *core.Request, out *core.Out) {
 	jn.nextSeedRequest = now.Mono
 }
 
-// checkJoin returns why a Join request is refused, or core.CodeOK.
-func (jn *Joiner) checkJoin(j *core.Request) (core.Code, string) {
+// checkJoin returns why a Join request is refused, or contract.CodeOK.
+func (jn *Joiner) checkJoin(j *core.Request) (contract.Code, string) {
 	bad := slices.IndexFunc(j.Seeds, func(addr string) bool { return addr == "" || len(addr) > roster.MaxAddrBytes })
 	switch {
 	case len(j.Seeds) == 0:
-		return core.CodeRefused, "no seed is given; give the address of at least one node of the cluster"
+		return contract.CodeRefused, "no seed is given; give the address of at least one node of the cluster"
 	case bad >= 0:
-		return core.CodeRefused, fmt.Sprintf("seed %d has %d bytes; 1 to %d are allowed", bad+1, len(j.Seeds[bad]), roster.MaxAddrBytes)
+		return contract.CodeRefused, fmt.Sprintf("seed %d has %d bytes; 1 to %d are allowed", bad+1, len(j.Seeds[bad]), roster.MaxAddrBytes)
 	case len(jn.seeds)+len(j.Seeds) > gossip.MaxSeeds:
-		return core.CodeRefused, fmt.Sprintf("%d seeds, with the earlier ones; at most %d are allowed", len(jn.seeds)+len(j.Seeds), gossip.MaxSeeds)
+		return contract.CodeRefused, fmt.Sprintf("%d seeds, with the earlier ones; at most %d are allowed", len(jn.seeds)+len(j.Seeds), gossip.MaxSeeds)
 	case len(jn.joins) >= maxJoins:
-		return core.CodeOverloaded, fmt.Sprintf("%d join requests are already waiting; try again when one has finished", len(jn.joins))
+		return contract.CodeOverloaded, fmt.Sprintf("%d join requests are already waiting; try again when one has finished", len(jn.joins))
 	}
-	return core.CodeOK, ""
+	return contract.CodeOK, ""
 }
 
 // FinishJoins answers the Join requests that have succeeded or failed.
@@ -79,14 +80,14 @@ func (jn *Joiner) FinishJoins(now core.Now, out *core.Out) {
 
 // joinResult returns the result of a Join request, or 0 while it must wait. The request
 // succeeds when this node is durably in the same cluster as one of the seeds.
-func (jn *Joiner) joinResult(now core.Now, j *join, out *core.Out) (core.Code, string) {
+func (jn *Joiner) joinResult(now core.Now, j *join, out *core.Out) (contract.Code, string) {
 	joined := jn.roster.IsDurable() && jn.roster.Cluster != 0
 	if joined && (jn.seedThat(j, inCluster, jn.roster.Cluster) != nil || jn.hasOnlyOwnAddress(j)) {
-		return core.CodeOK, ""
+		return contract.CodeOK, ""
 	}
 	if s := jn.seedThat(j, inCluster, 0); s != nil && joined && !jn.leaving {
 		if why := jn.reasonToStay(now, out); why != "" {
-			return core.CodeRefused, fmt.Sprintf("%s, and seed %s is in cluster %016x; start this node with an empty data directory to join another cluster",
+			return contract.CodeRefused, fmt.Sprintf("%s, and seed %s is in cluster %016x; start this node with an empty data directory to join another cluster",
 				why, s.addr, s.cluster)
 		}
 	}
@@ -96,11 +97,11 @@ func (jn *Joiner) joinResult(now core.Now, j *join, out *core.Out) (core.Code, s
 	} else {
 		j.refusedAt = min(j.refusedAt, now.Mono)
 		if now.Mono-j.refusedAt > jn.health.SilenceTimeout()+jn.cfg.GossipInterval || now.Mono >= j.deadline {
-			return core.CodeRefused, refusal.reason
+			return contract.CodeRefused, refusal.reason
 		}
 	}
 	if now.Mono >= j.deadline {
-		return core.CodeTimeout, "still waiting for " + jn.describeSeeds(j.seeds)
+		return contract.CodeTimeout, "still waiting for " + jn.describeSeeds(j.seeds)
 	}
 	return 0, ""
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -13,7 +14,7 @@ import (
 // Add adds an operator's change to those that wait.
 func (v *Voting) Add(now core.Now, c Change, out *core.Out) {
 	if len(v.changes) >= maxChanges {
-		v.answerChange(&c, core.CodeOverloaded, fmt.Sprintf("%d other changes are waiting; try again later", len(v.changes)), out)
+		v.answerChange(&c, contract.CodeOverloaded, fmt.Sprintf("%d other changes are waiting; try again later", len(v.changes)), out)
 		return
 	}
 	v.changes = append(v.changes, c)
@@ -31,7 +32,7 @@ func (v *Voting) Interpose(now core.Now, c Change, out *core.Out) {
 }
 
 // answerChange answers the operator who has requested a change.
-func (v *Voting) answerChange(c *Change, code core.Code, detail string, out *core.Out) {
+func (v *Voting) answerChange(c *Change, code contract.Code, detail string, out *core.Out) {
 	if c.Request == nil {
 		return
 	}
@@ -43,7 +44,7 @@ func (v *Voting) answerChange(c *Change, code core.Code, detail string, out *cor
 func (v *Voting) Advance(now core.Now, wanted *Wanted, out *core.Out) {
 	for _, c := range slices.Clone(v.changes) {
 		if c.Request.Deadline <= now.Mono {
-			v.answerChange(&c, core.CodeQuorum, v.describeSilent(), out)
+			v.answerChange(&c, contract.CodeQuorum, v.describeSilent(), out)
 			if v.current.Request == c.Request {
 				v.proposal = nil
 			}
@@ -156,11 +157,11 @@ func (v *Voting) endRound(now core.Now, out *core.Out) {
 		switch {
 		case refusal != "":
 			v.proposal = nil
-			v.answerChange(&v.current, core.CodeRefused, refusal, out)
+			v.answerChange(&v.current, contract.CodeRefused, refusal, out)
 			return
 		case next.Equal(&base) && base.Equal(&v.topology.Decisions): // it was decided before
 			v.proposal = nil
-			v.answerChange(&v.current, core.CodeOK, "", out)
+			v.answerChange(&v.current, contract.CodeOK, "", out)
 			return
 		}
 		// The disks of older releases have decided on older formats, which cannot encode all changes.
@@ -197,7 +198,7 @@ func (v *Voting) decided(now core.Now, value decision.State, out *core.Out) {
 	if out.Failed = v.Learn(now, v.roster.Self.ID, &value); out.Failed != nil || found {
 		return // the change of the operator follows in the next proposal
 	}
-	v.answerChange(&current, core.CodeOK, "", out)
+	v.answerChange(&current, contract.CodeOK, "", out)
 }
 
 // OwnVoteDurable counts this node's own vote.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -42,7 +43,7 @@ func TestOwnVotesCountWhenDurable(t *testing.T) {
 		}
 		v.OwnVoteDurable(core.Now{}, &out)
 	}
-	if d := n.Topology.Decisions; d.Number != 2 || d.Replicas != 5 || len(out.Replies) != 1 || out.Replies[0].Result.Code != core.CodeOK {
+	if d := n.Topology.Decisions; d.Number != 2 || d.Replicas != 5 || len(out.Replies) != 1 || out.Replies[0].Result.Code != contract.CodeOK {
 		t.Errorf("decided %+v, with the replies %+v", d, out.Replies)
 	}
 }

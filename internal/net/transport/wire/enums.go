@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -30,7 +31,9 @@ func phase(in dynamov1.Phase) (core.Phase, error)       { return enum(in, core.P
 func quorum(in dynamov1.Quorum) (core.Quorum, error)    { return enum(in, core.QuorumEach) }
 func outcome(in dynamov1.Outcome) (core.Outcome, error) { return enum(in, core.Unknown) }
 func memberState(in dynamov1.State) (core.State, error) { return enumNonZero(in, core.Left) }
-func code(in dynamov1.Code) (core.Code, error)          { return enumNonZero(in, core.Code(core.Codes-1)) }
+func code(in dynamov1.Code) (contract.Code, error) {
+	return enumNonZero(in, contract.Code(contract.Codes-1))
+}
 
 func refusal(in dynamov1.Refusal) (core.Refusal, error) {
 	return enumNonZero(in, core.RefusedDifference)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -150,7 +151,7 @@ func genForward(t *rapid.T) *core.Forward {
 func genResult(t *rapid.T) core.Result {
 	acknowledged := rapid.IntRange(0, 5).Draw(t, "acknowledged")
 	return core.Result{
-		Code:         core.Code(rapid.IntRange(int(core.CodeOK), int(core.CodeRefused)).Draw(t, "code")),
+		Code:         contract.Code(rapid.IntRange(int(contract.CodeOK), int(contract.CodeRefused)).Draw(t, "code")),
 		Outcome:      core.Outcome(rapid.IntRange(0, int(core.Unknown)).Draw(t, "outcome")),
 		Acknowledged: acknowledged,
 		Fallbacks:    rapid.IntRange(0, acknowledged).Draw(t, "fallbacks"),
@@ -557,7 +558,7 @@ func samples(tb testing.TB) []core.Message {
 			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: core.RepeatNamed},
 		},
 		&core.Forwarded{Result: core.Result{
-			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
+			Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 			Found: &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5, At: 6},
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -58,7 +59,7 @@ func genGuarded(t *rapid.T) core.Message {
 	case 0:
 		return genPropose(t)
 	case 1:
-		return &core.Proposed{Code: core.Code(rapid.IntRange(1, core.Codes-1).Draw(t, "code")), Value: genGuardedValue(t)}
+		return &core.Proposed{Code: contract.Code(rapid.IntRange(1, contract.Codes-1).Draw(t, "code")), Value: genGuardedValue(t)}
 	case 2:
 		return &core.Prepare{Guard: guard, Key: genGuardedKey(t), First: min(a, b), Last: max(a, b)}
 	case 3:
@@ -110,7 +111,7 @@ func guardedSamples() []core.Message {
 			Key: key, Step: step, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
 			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
-		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
+		&core.Proposed{Code: contract.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
 		&core.Postponed{Bytes: 1},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
 		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true},

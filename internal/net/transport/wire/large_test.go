@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -54,6 +55,6 @@ func largeKeySamples() []core.Message {
 		&core.ReadReply{Summary: summary},
 		&core.ReadReply{Set: after, Excerpt: true},
 		&core.Forward{Op: core.OpUpdate, Key: key, Update: &types.Update{Transaction: transaction}, Options: core.Options{WriteID: version.WriteID{1}}},
-		&core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Found: found}},
+		&core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Found: found}},
 	}
 }

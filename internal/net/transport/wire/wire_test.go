@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -132,20 +133,20 @@ func TestEnumsAgreeWithCore(t *testing.T) {
 		dynamov1.Quorum_QUORUM_UNSPECIFIED:    int(core.QuorumDefault),
 		dynamov1.Quorum_QUORUM_SLOPPY:         int(core.QuorumSloppy),
 		dynamov1.Quorum_QUORUM_STRICT:         int(core.QuorumStrict),
-		dynamov1.Code_CODE_OK:                 int(core.CodeOK),
-		dynamov1.Code_CODE_NOT_FOUND:          int(core.CodeNotFound),
-		dynamov1.Code_CODE_QUORUM:             int(core.CodeQuorum),
-		dynamov1.Code_CODE_TIMEOUT:            int(core.CodeTimeout),
-		dynamov1.Code_CODE_OVERLOADED:         int(core.CodeOverloaded),
-		dynamov1.Code_CODE_TOO_MANY_SIBLINGS:  int(core.CodeTooManySiblings),
-		dynamov1.Code_CODE_SET_TOO_LARGE:      int(core.CodeSetTooLarge),
-		dynamov1.Code_CODE_CLOCK_TOO_LONG:     int(core.CodeClockTooLong),
-		dynamov1.Code_CODE_NOT_READY:          int(core.CodeNotReady),
-		dynamov1.Code_CODE_STOPPED:            int(core.CodeStopped),
-		dynamov1.Code_CODE_REFUSED:            int(core.CodeRefused),
-		dynamov1.Code_CODE_STORAGE_FULL:       int(core.CodeStorageFull),
-		dynamov1.Code_CODE_CONDITION_FAILED:   int(core.CodeConditionFailed),
-		dynamov1.Code_CODE_NO_MAJORITY:        int(core.CodeNoMajority),
+		dynamov1.Code_CODE_OK:                 int(contract.CodeOK),
+		dynamov1.Code_CODE_NOT_FOUND:          int(contract.CodeNotFound),
+		dynamov1.Code_CODE_QUORUM:             int(contract.CodeQuorum),
+		dynamov1.Code_CODE_TIMEOUT:            int(contract.CodeTimeout),
+		dynamov1.Code_CODE_OVERLOADED:         int(contract.CodeOverloaded),
+		dynamov1.Code_CODE_TOO_MANY_SIBLINGS:  int(contract.CodeTooManySiblings),
+		dynamov1.Code_CODE_SET_TOO_LARGE:      int(contract.CodeSetTooLarge),
+		dynamov1.Code_CODE_CLOCK_TOO_LONG:     int(contract.CodeClockTooLong),
+		dynamov1.Code_CODE_NOT_READY:          int(contract.CodeNotReady),
+		dynamov1.Code_CODE_STOPPED:            int(contract.CodeStopped),
+		dynamov1.Code_CODE_REFUSED:            int(contract.CodeRefused),
+		dynamov1.Code_CODE_STORAGE_FULL:       int(contract.CodeStorageFull),
+		dynamov1.Code_CODE_CONDITION_FAILED:   int(contract.CodeConditionFailed),
+		dynamov1.Code_CODE_NO_MAJORITY:        int(contract.CodeNoMajority),
 		dynamov1.WriteIf_WRITE_IF_UNSPECIFIED: int(core.Always),
 		dynamov1.WriteIf_WRITE_IF_MISSING:     int(core.IfMissing),
 		dynamov1.WriteIf_WRITE_IF_EXISTS:      int(core.IfExists),

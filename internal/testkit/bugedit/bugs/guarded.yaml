@@ -282,7 +282,7 @@
   mistake: The sweeper trusts a receipt that only its own node may have accepted.
   edits:
     - in: machine/guarded.onSuccess
-      condition: a.Code == core.CodeOK
+      condition: a.Code == contract.CodeOK
       code: 'true'
 
 - name: guarded-wrong-clock
